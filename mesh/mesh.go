@@ -91,7 +91,8 @@ type Mesh struct {
 	loop   sync.WaitGroup
 	once   sync.Once
 
-	closing atomic.Bool
+	goroutines goroutines // those of memberlist
+	closing    atomic.Bool
 }
 
 // Open starts a member and joins the others in the background.
@@ -139,11 +140,11 @@ func Open(c Config) (*Mesh, error) {
 		mc.PushPullInterval = c.SyncInterval
 	}
 	mc.Logger = bridge(c.Logger, &m.closing)
-	list, err := memberlist.Create(mc)
+	var err error
+	m.goroutines = trackGoroutines(func() { m.list, err = memberlist.Create(mc) })
 	if err != nil {
 		return nil, fmt.Errorf("mesh: listen for gossip on %s: %w", net.JoinHostPort(c.BindAddr, strconv.Itoa(c.BindPort)), err)
 	}
-	m.list = list
 	life, cancel := context.WithCancel(context.Background())
 	m.cancel = cancel
 	m.loop.Go(func() { m.keepJoined(life) })
@@ -314,7 +315,7 @@ func (m *Mesh) Members() []Member {
 // dropped.
 func (m *Mesh) Events() <-chan Event { return m.events }
 
-// Close leaves the mesh and stops the member.
+// Close leaves the mesh and stops the member. It returns when all of its goroutines have ended.
 func (m *Mesh) Close() error {
 	var err error
 	m.once.Do(func() {
@@ -330,6 +331,7 @@ func (m *Mesh) Close() error {
 		if shut := m.list.Shutdown(); shut != nil {
 			err = fmt.Errorf("mesh: shut down: %w", shut)
 		}
+		m.goroutines.wait()
 	})
 	return err
 }

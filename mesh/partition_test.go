@@ -22,8 +22,6 @@ type fleet struct {
 
 func newFleet(t *testing.T, servers, agents int) *fleet {
 	f := &fleet{t: t, network: newNetwork(), members: map[string]*Mesh{}}
-	// Probes that are running when a member shuts down end only after their timeout.
-	t.Cleanup(func() { time.Sleep(time.Minute) })
 	key := make([]byte, 32)
 	var addresses []string
 	for i := range servers {
@@ -170,4 +168,17 @@ func TestAKilledMemberCanComeBackAtAnotherAddress(t *testing.T) {
 			t.Error("the member has the same address as before")
 		}
 	})
+}
+
+// memberlist's Shutdown returns while a probe still waits for a member that does not respond.
+// synctest fails the test if a goroutine is left at its end.
+func TestCloseWaitsForAProbeInProgress(t *testing.T) {
+	for _, after := range []time.Duration{1200 * time.Millisecond, 1700 * time.Millisecond, 3 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFleet(t, 2, 0)
+			f.waitFor(healTimeout, f.sameSide(together))
+			f.network.split(func(string, string) bool { return true })
+			time.Sleep(after)
+		})
+	}
 }
