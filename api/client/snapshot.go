@@ -80,7 +80,9 @@ func (c *Client) sendSnapshot(ctx context.Context, file io.ReadSeeker, query url
 	if _, back := file.Seek(0, io.SeekStart); err != nil || back != nil {
 		return summary, fmt.Errorf("client: read the snapshot: %w", errors.Join(err, back))
 	}
-	req, err := c.request(ctx, http.MethodPost, path, query, struct{ io.Reader }{file})
+	body := &revocableBody{body: file} // the caller may send the same file again
+	defer body.revoke()
+	req, err := c.request(ctx, http.MethodPost, path, query, body)
 	if err != nil {
 		return summary, wrap(http.MethodPost, path, err)
 	}

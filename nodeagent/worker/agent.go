@@ -82,7 +82,8 @@ func (a *agent) link(action string, query url.Values) string {
 
 // once sends a request and decodes the answer.
 func (a *agent) once(ctx context.Context, method, action string, query url.Values, body []byte, answer any) error {
-	req, err := http.NewRequestWithContext(ctx, method, a.link(action, query), bytes.NewReader(body))
+	// Callers reuse their buffers, and net/http may still read the body of a request that has failed.
+	req, err := http.NewRequestWithContext(ctx, method, a.link(action, query), bytes.NewReader(bytes.Clone(body)))
 	if err != nil {
 		return err
 	}
