@@ -46,6 +46,8 @@ type Client struct {
 	// Tries is how many requests in a row a download may make without progress. The default is
 	// 6.
 	Tries int
+	// UploadTries is how many requests an upload may make. By default only GiveUpAfter limits it.
+	UploadTries int
 	// GiveUpAfter is how long an upload may fail before Send gives up. The default is 30 minutes,
 	// because the file may be the result of hours of computing.
 	GiveUpAfter time.Duration

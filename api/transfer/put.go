@@ -32,7 +32,7 @@ type Piece struct {
 	SHA256 string
 }
 
-// Send uploads a piece to a presigned URL and retries until it succeeds or c.GiveUpAfter is over.
+// Send uploads a piece to a presigned URL and retries until it succeeds or c says to give up.
 // It calls renew for a new URL when the current one has expired. It also does so after several
 // tries without a response, because a store that refuses a URL may close the connection before
 // the client has read the reason. Send returns ErrChanged if From no longer contains the bytes
@@ -57,7 +57,7 @@ func (c Client) Send(ctx context.Context, p Piece, link string, renew func(conte
 		case status != nil && status.permanent() && status.Code != http.StatusForbidden:
 			refused++
 		}
-		if refused >= maxRefusals || time.Since(begin) > cmp.Or(c.GiveUpAfter, giveUpAfter) {
+		if refused >= maxRefusals || n+1 == c.UploadTries || time.Since(begin) > cmp.Or(c.GiveUpAfter, giveUpAfter) {
 			return err
 		}
 		c = c.afterError(err, first)

@@ -46,8 +46,9 @@ func (s *Store) BeginMultipart(ctx context.Context, bucket, key, id string, size
 }
 
 func (s *Store) newUpload(ctx context.Context, bucket, key, sum string) (id string, err error) {
-	opts := minio.PutObjectOptions{
-		UserMetadata: map[string]string{metaSHA256: sum, "X-Amz-Checksum-Algorithm": "SHA256"},
+	opts := minio.PutObjectOptions{UserMetadata: map[string]string{"X-Amz-Checksum-Algorithm": "SHA256"}}
+	if sum != "" {
+		opts.UserMetadata[metaSHA256] = sum
 	}
 	if id, err = (minio.Core{Client: s.s3}).NewMultipartUpload(ctx, bucket, key, opts); err != nil {
 		return "", fmt.Errorf("artifacts: begin upload of %s/%s: %w", bucket, key, err)
@@ -69,6 +70,10 @@ func (s *Store) stored(ctx context.Context, bucket, key string, size int64, sum 
 
 // PresignPart returns a URL that accepts only the part with this SHA-256.
 func (s *Store) PresignPart(ctx context.Context, bucket, key, id string, part api.UploadPart) (string, error) {
+	return s.sealPart(ctx, s.signer, bucket, key, id, part)
+}
+
+func (s *Store) sealPart(ctx context.Context, signer *minio.Client, bucket, key, id string, part api.UploadPart) (string, error) {
 	checksum, err := base64Of(part.SHA256)
 	if err != nil {
 		return "", fmt.Errorf("artifacts: presign part %d of %s/%s: %w", part.Number, bucket, key, err)
@@ -76,7 +81,7 @@ func (s *Store) PresignPart(ctx context.Context, bucket, key, id string, part ap
 	query := url.Values{"partNumber": {strconv.Itoa(part.Number)}, "uploadId": {id}}
 	h := http.Header{}
 	h.Set(headerChecksum, checksum)
-	u, err := s.signer.PresignHeader(ctx, http.MethodPut, bucket, key, s.lifetime(ctx), query, h)
+	u, err := signer.PresignHeader(ctx, http.MethodPut, bucket, key, s.lifetime(ctx), query, h)
 	if err != nil {
 		return "", fmt.Errorf("artifacts: presign part %d of %s/%s: %w", part.Number, bucket, key, err)
 	}

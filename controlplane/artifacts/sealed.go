@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+
+	"github.com/minio/minio-go/v7"
 )
 
 // Headers that a client must send with a sealed URL. The store checks the content against the
@@ -17,10 +19,14 @@ const (
 	headerSHA256   = "x-amz-meta-sha256"
 )
 
-// PresignSealedPut is PresignPut for content with a known SHA-256 (hex). The signature covers
-// the hash, so the store accepts nothing else. The client must send the headers named in
-// X-Amz-SignedHeaders.
+// PresignSealedPut returns a URL for writing content of at most 5 GiB with a known SHA-256 (hex).
+// The signature covers the hash, so the store accepts nothing else. The client must send the
+// headers named in X-Amz-SignedHeaders.
 func (s *Store) PresignSealedPut(ctx context.Context, bucket, key, sum string) (string, error) {
+	return s.sealPut(ctx, s.signer, bucket, key, sum)
+}
+
+func (s *Store) sealPut(ctx context.Context, signer *minio.Client, bucket, key, sum string) (string, error) {
 	checksum, err := base64Of(sum)
 	if err != nil {
 		return "", fmt.Errorf("artifacts: presign PUT %s/%s: %w", bucket, key, err)
@@ -28,7 +34,7 @@ func (s *Store) PresignSealedPut(ctx context.Context, bucket, key, sum string) (
 	h := http.Header{}
 	h.Set(headerChecksum, checksum)
 	h.Set(headerSHA256, sum)
-	u, err := s.signer.PresignHeader(ctx, http.MethodPut, bucket, key, s.lifetime(ctx), url.Values{}, h)
+	u, err := signer.PresignHeader(ctx, http.MethodPut, bucket, key, s.lifetime(ctx), url.Values{}, h)
 	if err != nil {
 		return "", fmt.Errorf("artifacts: presign PUT %s/%s: %w", bucket, key, err)
 	}

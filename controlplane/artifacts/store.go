@@ -1,16 +1,12 @@
 package artifacts
 
 import (
-	"bytes"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
-	"os"
 	"sync"
 	"time"
 
@@ -22,9 +18,6 @@ import (
 )
 
 const (
-	// partSize is the size of upload parts in bytes. An upload of unknown length keeps one part
-	// in memory; 10,000 parts allow 160 GiB.
-	partSize = 16 << 20
 	// CopyLimit is the largest object that S3 copies in one call.
 	CopyLimit = 5 << 30
 	// metaSHA256 is the metadata key of an object's SHA-256, spelled as S3 returns it.
@@ -123,7 +116,7 @@ func connect(endpoint string, c Config, t *http.Transport) (*minio.Client, error
 		Creds:        credentials.NewStaticV4(c.AccessKey, c.SecretKey, ""),
 		Secure:       c.Secure,
 		Region:       Region,
-		Transport:    t,
+		Transport:    bodyCopier{t},
 		BucketLookup: minio.BucketLookupPath,
 		MaxRetries:   4,
 	})
@@ -176,16 +169,6 @@ func (s *Store) PresignGet(ctx context.Context, bucket, key string) (string, err
 	return u.String(), nil
 }
 
-// PresignPut returns a URL for writing the object with one plain PUT, which can send at most 5
-// GiB.
-func (s *Store) PresignPut(ctx context.Context, bucket, key string) (string, error) {
-	u, err := s.signer.PresignedPutObject(ctx, bucket, key, s.lifetime(ctx))
-	if err != nil {
-		return "", fmt.Errorf("artifacts: presign PUT %s/%s: %w", bucket, key, err)
-	}
-	return u.String(), nil
-}
-
 // MissingError is returned when an artifact is not in the store as reported.
 type MissingError struct {
 	Artifact api.Artifact
@@ -231,43 +214,6 @@ func notFound(err error) bool {
 		return true
 	}
 	return false
-}
-
-// PutFile uploads a local file and sets its SHA-256 as metadata.
-func (s *Store) PutFile(ctx context.Context, bucket, key, file string) (api.Artifact, error) {
-	f, err := os.Open(file)
-	if err != nil {
-		return api.Artifact{}, fmt.Errorf("artifacts: upload %s: %w", key, err)
-	}
-	defer f.Close()
-	sum := sha256.New()
-	size, err := io.Copy(sum, f)
-	if err == nil {
-		_, err = f.Seek(0, io.SeekStart)
-	}
-	if err != nil {
-		return api.Artifact{}, fmt.Errorf("artifacts: upload %s: %w", key, err)
-	}
-	return s.put(ctx, bucket, key, f, size, hex.EncodeToString(sum.Sum(nil)))
-}
-
-// PutBytes uploads data and sets its SHA-256 as metadata.
-func (s *Store) PutBytes(ctx context.Context, bucket, key string, data []byte) (api.Artifact, error) {
-	return s.put(ctx, bucket, key, bytes.NewReader(data), int64(len(data)), sumOfBytes(data))
-}
-
-func sumOfBytes(data []byte) string {
-	sum := sha256.Sum256(data)
-	return hex.EncodeToString(sum[:])
-}
-
-func (s *Store) put(ctx context.Context, bucket, key string, r io.Reader, size int64, sum string) (api.Artifact, error) {
-	a := api.Artifact{Name: key, Bucket: bucket, Key: key, Size: size, SHA256: sum}
-	opts := minio.PutObjectOptions{PartSize: partSize, NumThreads: 2, UserMetadata: map[string]string{metaSHA256: sum}}
-	if _, err := s.s3.PutObject(ctx, bucket, key, r, size, opts); err != nil {
-		return a, fmt.Errorf("artifacts: upload %s/%s: %w", bucket, key, err)
-	}
-	return a, nil
 }
 
 // Get opens an object for streaming.

@@ -3,8 +3,6 @@ package artifacts
 import (
 	"context"
 	"crypto/rand"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -19,9 +17,6 @@ import (
 
 // incoming is the temporary folder for datasets that are being uploaded.
 const incoming = "incoming/"
-
-// cleanupTime limits the cleanup after a failed upload.
-const cleanupTime = 20 * time.Second
 
 // ErrEmpty is returned for an empty dataset.
 var ErrEmpty = errors.New("the file is empty")
@@ -66,35 +61,18 @@ func (s *Store) PutDataset(ctx context.Context, workspace, name string, r io.Rea
 		defer cancel()
 		_ = s.s3.RemoveObject(clean, api.BucketDatasets, tmp, minio.RemoveObjectOptions{})
 	}()
-	sum := sha256.New()
-	count := &counter{r: io.TeeReader(r, sum), want: size}
-	if _, err := s.s3.PutObject(ctx, api.BucketDatasets, tmp, count, size, minio.PutObjectOptions{PartSize: partSize, NumThreads: 1}); err != nil {
-		s.dropIncomplete(ctx, tmp)
-		if count.err != nil && count.err != io.EOF {
-			err = errors.Join(count.err, err)
-		}
-		return d, fmt.Errorf("artifacts: upload dataset %q: %w", name, err)
+	stored, err := s.put(ctx, api.BucketDatasets, tmp, r, size, "")
+	if err != nil {
+		return d, err
 	}
-	if size >= 0 && count.n != size {
-		return d, &SizeError{Declared: size, Got: count.n}
-	}
-	if count.n == 0 {
+	if stored.Size == 0 {
 		return d, ErrEmpty
 	}
-	d.Size = count.n
-	d.SHA256 = hex.EncodeToString(sum.Sum(nil))
+	d.Size, d.SHA256 = stored.Size, stored.SHA256
 	d.ID = "ds_" + within(workspace, d.SHA256)[:16]
 	d.Key = DatasetKey(d.ID, extension)
 	// An ID is 64 bits of the hash. If two files ever share one, the first one stays.
 	return d, s.copyObject(ctx, api.BucketDatasets, tmp, api.BucketDatasets, d.Key, d.Size, d.SHA256, false)
-}
-
-// dropIncomplete aborts a failed multipart upload. minio-go does so too, but with the request's
-// context, which may have been cancelled.
-func (s *Store) dropIncomplete(ctx context.Context, key string) {
-	clean, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTime)
-	defer cancel()
-	_ = s.s3.RemoveIncompleteUpload(clean, api.BucketDatasets, key)
 }
 
 // Sweep removes temporary objects and unfinished uploads of datasets that started longer than
@@ -120,26 +98,4 @@ func (s *Store) Sweep(ctx context.Context, age time.Duration) error {
 		return fmt.Errorf("artifacts: sweep: %w", err)
 	}
 	return nil
-}
-
-// counter counts the bytes read, keeps the first error, and fails if a body ends before its
-// declared size. It also hides the reader's other methods, so that minio-go reads it once and
-// in order.
-type counter struct {
-	r    io.Reader
-	want int64
-	n    int64
-	err  error
-}
-
-func (c *counter) Read(p []byte) (int, error) {
-	n, err := c.r.Read(p)
-	c.n += int64(n)
-	if err == io.EOF && c.want >= 0 && c.n < c.want {
-		err = &SizeError{Declared: c.want, Got: c.n}
-	}
-	if err != nil {
-		c.err = err
-	}
-	return n, err
 }

@@ -39,7 +39,7 @@ const (
 )
 
 // The faults that can happen, by method. Bytes are changed only in transfers through presigned
-// links. The control plane's own client checks what it sends.
+// links, which all uploads use.
 var (
 	upFaults    = []fault{busy, broken, cutUp, stallUp, flipUp, lost, late, unreadBusy}
 	downFaults  = []fault{busy, broken, cutDown, stallDown, flipDown, shortDown, stale, late}

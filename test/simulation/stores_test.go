@@ -144,11 +144,6 @@ func (o objectsOf) PresignGet(_ context.Context, bucket, key string) (string, er
 	return "http://" + o.stores.process.host.ip + ":" + storePort + "/" + bucket + "/" + key, nil
 }
 
-// PresignPut implements rest.Objects.
-func (o objectsOf) PresignPut(ctx context.Context, bucket, key string) (string, error) {
-	return o.PresignGet(ctx, bucket, key)
-}
-
 // PresignSealedPut implements rest.Objects.
 func (o objectsOf) PresignSealedPut(ctx context.Context, bucket, key, _ string) (string, error) {
 	return o.PresignGet(ctx, bucket, key)
