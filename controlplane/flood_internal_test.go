@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tunemesh/tunemesh/connlimit"
 	"github.com/tunemesh/tunemesh/controlplane/trust"
 )
 
@@ -31,7 +32,8 @@ func TestAFloodOfSilentConnectionsStopsNeitherAgentsNorRaft(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	port := newSharedPort(l, identity, slog.New(slog.DiscardHandler))
+	log := slog.New(slog.DiscardHandler)
+	port := newSharedPort(connlimit.New(connlimit.Limits{Idle: 512, IdlePerAddress: 256}, log).Listen(l), identity, log)
 	defer port.wait()
 	defer port.Close()
 	api := &http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})}

@@ -11,8 +11,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tunemesh/tunemesh/connlimit"
 	"github.com/tunemesh/tunemesh/controlplane/trust"
 )
+
+// handshakeTimeout is long enough for a lost packet on a slow line.
+const handshakeTimeout = 5 * time.Second
 
 // switchHandler is an HTTP handler that can be replaced while it serves.
 type switchHandler struct{ handler atomic.Pointer[http.Handler] }
@@ -31,14 +35,15 @@ type sharedPort struct {
 	log      *slog.Logger
 	http     *protocolListener
 	raft     *protocolListener
-	pending  *handshakes
-	stop     chan struct{}
+	life     context.Context // ends when the port is closed
+	stop     context.CancelFunc
 	once     sync.Once
 	work     sync.WaitGroup
 }
 
 func newSharedPort(l net.Listener, identity *trust.Identity, log *slog.Logger) *sharedPort {
-	p := &sharedPort{Listener: l, identity: identity, log: log, pending: newHandshakes(log), stop: make(chan struct{})}
+	p := &sharedPort{Listener: l, identity: identity, log: log}
+	p.life, p.stop = context.WithCancel(context.Background())
 	p.http, p.raft = newProtocolListener(p), newProtocolListener(p)
 	p.work.Go(p.accept)
 	return p
@@ -56,22 +61,19 @@ func (p *sharedPort) accept() {
 			select { // for example, too many open files: retry
 			case <-time.After(50 * time.Millisecond):
 				continue
-			case <-p.stop:
+			case <-p.life.Done():
 				return
 			}
 		}
-		end := p.pending.begin(c)
-		p.work.Go(func() { p.handshake(tls.Server(c, config), end) })
+		p.work.Go(func() { p.handshake(tls.Server(c, config)) })
 	}
 }
 
-// handshake passes a connection on. end is called when it no longer counts as pending.
-func (p *sharedPort) handshake(c *tls.Conn, end func()) {
-	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
+// handshake passes a connection on.
+func (p *sharedPort) handshake(c *tls.Conn) {
+	ctx, cancel := context.WithTimeout(p.life, handshakeTimeout)
 	defer cancel()
-	err := c.HandshakeContext(ctx)
-	end()
-	if err != nil {
+	if err := c.HandshakeContext(ctx); err != nil {
 		p.log.Debug("TLS handshake failed", "remote", c.RemoteAddr().String(), "err", err)
 		_ = c.Close()
 		return
@@ -79,12 +81,13 @@ func (p *sharedPort) handshake(c *tls.Conn, end func()) {
 	to := p.http
 	if c.ConnectionState().NegotiatedProtocol == trust.ProtocolRaft {
 		to = p.raft
+		connlimit.Exempt(c) // only a server has the certificate for this protocol
 	}
 	select {
 	case to.conns <- c:
 	case <-to.closed:
 		_ = c.Close()
-	case <-p.stop:
+	case <-p.life.Done():
 		_ = c.Close()
 	}
 }
@@ -93,9 +96,8 @@ func (p *sharedPort) handshake(c *tls.Conn, end func()) {
 func (p *sharedPort) Close() error {
 	var err error
 	p.once.Do(func() {
-		close(p.stop)
+		p.stop()
 		err = ignoreClosed(p.Listener.Close())
-		p.pending.close()
 	})
 	return err
 }
@@ -120,7 +122,7 @@ func (s *protocolListener) Accept() (net.Conn, error) {
 	case c := <-s.conns:
 		return c, nil
 	case <-s.closed:
-	case <-s.port.stop:
+	case <-s.port.life.Done():
 	}
 	return nil, net.ErrClosed
 }

@@ -28,7 +28,7 @@ func (s *Server) openGossip(address string) error {
 	}
 	config := mesh.Config{
 		Name: s.id, BindAddr: host, BindPort: number, Key: s.creds.gossip,
-		Meta: mesh.Meta{Role: mesh.RoleServer}, Peers: s.gossipMembers,
+		Meta: mesh.Meta{Role: mesh.RoleServer}, Peers: s.gossipMembers, Connections: s.accepted,
 		Logger: s.config.Log.With("component", "mesh"),
 	}
 	if ip := net.ParseIP(advertise); ip != nil && ip.String() != host {

@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/connlimit"
 	"github.com/tunemesh/tunemesh/controlplane/artifacts"
 	"github.com/tunemesh/tunemesh/controlplane/audit"
 	"github.com/tunemesh/tunemesh/controlplane/backup"
@@ -65,6 +66,7 @@ type Server struct {
 	rest      *rest.Server
 	front     switchHandler
 	raftPort  consensus.Layer
+	accepted  *connlimit.Pool // connections of all listeners
 	// waiting logs what this server is waiting for and reports it to clients. stopServing stops the
 	// API.
 	waiting     func(string)
@@ -96,7 +98,7 @@ func Open(ctx context.Context, c Config) (s *Server, err error) {
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("controlplane: create the data folder: %w", err)
 	}
-	s = &Server{config: c}
+	s = &Server{config: c, accepted: connlimit.New(connlimit.OfProcess(), c.Log.With("component", "port"))}
 	s.cluster = &cluster{s: s}
 	defer func() {
 		if err != nil {
@@ -132,7 +134,7 @@ func Open(ctx context.Context, c Config) (s *Server, err error) {
 	if s.url = c.URL; s.url == "" {
 		s.url = s.scheme() + "://" + address
 	}
-	if err := s.openPort(ctx, listener, address); err != nil {
+	if err := s.openPort(ctx, s.accepted.Listen(listener), address); err != nil {
 		return s, err
 	}
 	if err := s.openGossip(address); err != nil {
@@ -237,7 +239,7 @@ func (s *Server) openListeners(listener net.Listener, host, address string) (ser
 	if err != nil {
 		return nil, nil, fmt.Errorf("controlplane: %w", errors.Join(err, own.Close()))
 	}
-	port := open(own)
+	port := open(s.accepted.Listen(own))
 	_ = port.http.Close() // there is no API on this port
 	s.raftAddress, s.raftPort = net.JoinHostPort(host, number), port.raft
 	return listener, nil, nil
@@ -381,7 +383,7 @@ func (s *Server) openRest() (err error) {
 		Raft: s.raft, Store: s.raft.Store(), Snapshots: s.raft, Clock: clock(), Dispatch: s.dispatch, Events: s.archive, Objects: s.objects, Cluster: s.cluster, Garbage: s.garbage, Backups: s.backups, Audit: s.audit,
 		Registry: s.registry, Prepared: s.prepared.Load, DefaultModel: s.config.DefaultModel, Version: s.config.Version, Gossip: s.gossipPeers, Preview: s.config.Preview,
 		RateLimits: true, ForwardKey: forwardKey(s.creds.peer),
-		PublicMetrics: s.config.PublicMetrics || onLoopback(s.config.HTTPAddr),
+		PublicMetrics: s.config.PublicMetrics,
 		Log:           s.config.Log.With("component", "rest"),
 	}
 	if s.config.Replica {

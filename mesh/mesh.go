@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/tunemesh/tunemesh/connlimit"
 )
 
 // Config describes a member.
@@ -53,6 +55,8 @@ type Config struct {
 	// document may take to arrive. The default is 30 s, and more in a large mesh.
 	SyncInterval time.Duration
 	Logger       *slog.Logger
+	// Connections limits the TCP connections that the member accepts. By default it has a pool of its own.
+	Connections *connlimit.Pool
 
 	// transport replaces UDP and TCP in tests.
 	transport memberlist.Transport
@@ -100,6 +104,9 @@ func Open(c Config) (*Mesh, error) {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
+	if c.Connections == nil {
+		c.Connections = connlimit.New(connlimit.OfProcess(), c.Logger)
+	}
 	if c.RejoinInterval == 0 {
 		c.RejoinInterval = 3 * time.Second
 	}
@@ -141,7 +148,7 @@ func Open(c Config) (*Mesh, error) {
 	}
 	mc.Logger = bridge(c.Logger, &m.closing)
 	var err error
-	m.goroutines = trackGoroutines(func() { m.list, err = memberlist.Create(mc) })
+	m.goroutines = trackGoroutines(func() { m.list, err = create(mc, c.Connections) })
 	if err != nil {
 		return nil, fmt.Errorf("mesh: listen for gossip on %s: %w", net.JoinHostPort(c.BindAddr, strconv.Itoa(c.BindPort)), err)
 	}

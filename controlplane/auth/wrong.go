@@ -3,6 +3,8 @@ package auth
 import (
 	"net/netip"
 	"time"
+
+	"github.com/tunemesh/tunemesh/connlimit"
 )
 
 // Limits of requests with a wrong token from one address. The first ones pass at once, so that all
@@ -26,12 +28,4 @@ func (w *WrongTokens) Count(from netip.Addr, now time.Time) time.Duration {
 
 // Site returns the network that counts as one caller: an IPv4 address, or the /64 from which an IPv6
 // host can choose its addresses.
-func Site(a netip.Addr) netip.Prefix {
-	a = a.Unmap()
-	bits := a.BitLen()
-	if a.Is6() {
-		bits = 64
-	}
-	site, _ := a.WithZone("").Prefix(bits) // an invalid address gives the zero Prefix
-	return site
-}
+func Site(a netip.Addr) netip.Prefix { return connlimit.Site(a) }

@@ -134,6 +134,7 @@ func (s *Server) toLeader(next http.Handler) http.Handler {
 			return
 		}
 		w.Header().Del("X-Content-Type-Options") // the leader's response has its own
+		defer s.holdForwarded(r)()
 		s.proxy.proxy.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), leaderKey{}, target)))
 	})
 }

@@ -2,6 +2,7 @@ package exporter
 
 import (
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"runtime"
@@ -14,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/connlimit"
 	"github.com/tunemesh/tunemesh/nodeagent"
 )
 
@@ -33,7 +35,8 @@ func Listen(addr string) (net.Listener, error) {
 	if err != nil {
 		return nil, fmt.Errorf("exporter: listen for /metrics: %w (if another agent uses the port, set another --metrics-addr, or --metrics-addr '' for none)", err)
 	}
-	return l, nil
+	// The port is open to anybody, and Prometheus needs one connection.
+	return connlimit.New(connlimit.Limits{Idle: 64, IdlePerAddress: 16}, slog.Default()).Listen(l), nil
 }
 
 // Serve answers GET /metrics with the metrics at the time of each request.
