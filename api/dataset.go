@@ -22,6 +22,7 @@ type Model struct {
 	Kind         string     `json:"kind,omitempty" enum:"base,tuned"`
 	Name         string     `json:"name" example:"tunemesh-mini" doc:"of a tuned model: the id of its job"`
 	Workspace    string     `json:"workspace,omitempty" doc:"absent if all workspaces share the model" example:"vision"`
+	ChargedTo    string     `json:"charged_to,omitempty" doc:"workspace for whose quota a shared model counts; only its members see this"`
 	Architecture string     `json:"architecture" example:"LlamaForCausalLM"`
 	Parameters   int64      `json:"parameters,omitempty"`
 	Files        []Artifact `json:"files"`

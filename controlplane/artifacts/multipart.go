@@ -81,6 +81,7 @@ func (s *Store) sealPart(ctx context.Context, signer *minio.Client, bucket, key,
 	query := url.Values{"partNumber": {strconv.Itoa(part.Number)}, "uploadId": {id}}
 	h := http.Header{}
 	h.Set(headerChecksum, checksum)
+	sealSize(ctx, h, part.SHA256)
 	u, err := signer.PresignHeader(ctx, http.MethodPut, bucket, key, s.lifetime(ctx), query, h)
 	if err != nil {
 		return "", fmt.Errorf("artifacts: presign part %d of %s/%s: %w", part.Number, bucket, key, err)

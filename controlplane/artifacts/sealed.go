@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strconv"
 
 	"github.com/minio/minio-go/v7"
 )
@@ -34,11 +35,27 @@ func (s *Store) sealPut(ctx context.Context, signer *minio.Client, bucket, key, 
 	h := http.Header{}
 	h.Set(headerChecksum, checksum)
 	h.Set(headerSHA256, sum)
+	sealSize(ctx, h, sum)
 	u, err := signer.PresignHeader(ctx, http.MethodPut, bucket, key, s.lifetime(ctx), url.Values{}, h)
 	if err != nil {
 		return "", fmt.Errorf("artifacts: presign PUT %s/%s: %w", bucket, key, err)
 	}
 	return u.String(), nil
+}
+
+type sizeKey struct{}
+
+// WithLinkSize makes the sealed URLs that are made with this context accept only so many bytes. The hash
+// alone does not: whoever announces it can lie about the size.
+func WithLinkSize(ctx context.Context, size int64) context.Context {
+	return context.WithValue(ctx, sizeKey{}, size)
+}
+
+func sealSize(ctx context.Context, h http.Header, sum string) {
+	// Stores disagree on whether a length of 0 is part of the signature, and its hash says as much.
+	if size, ok := ctx.Value(sizeKey{}).(int64); ok && sum != sumOfBytes(nil) {
+		h.Set("Content-Length", strconv.FormatInt(size, 10))
+	}
 }
 
 // base64Of converts a SHA-256 from hex to base64, as S3's checksum headers need it.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/artifacts"
+	"github.com/tunemesh/tunemesh/controlplane/quota"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 	"github.com/tunemesh/tunemesh/failpoint"
 )
@@ -64,8 +65,8 @@ func (s *Server) uploadDataset(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	quota, left := s.storageLeft(r.Context(), workspace)
-	if quota && r.ContentLength > left || left == 0 {
+	limited, left := s.storageLeft(r.Context(), workspace)
+	if limited && r.ContentLength > left || left == 0 {
 		return s.checkStorage(r.Context(), s.view(r.Context()).In(workspace), workspace, max(r.ContentLength, 1))
 	}
 	if r.ContentLength > s.MaxDatasetBytes {
@@ -79,11 +80,20 @@ func (s *Server) uploadDataset(w http.ResponseWriter, r *http.Request) error {
 	body := &idleTimeoutReader{r: http.MaxBytesReader(w, r.Body, min(s.MaxDatasetBytes, left)), rc: rc}
 	ctx := r.Context()
 	seen := s.view(ctx).Index()
-	d, err := s.Objects.PutDataset(ctx, state.StoredHome(workspace), name, body, r.ContentLength)
+	var file io.Reader = body
+	if limited { // other uploads may want the same room
+		reserving := s.uploads.Stream(ctx, workspace, body, r.ContentLength)
+		defer reserving.Release()
+		file = reserving
+	}
+	d, err := s.Objects.PutDataset(ctx, state.StoredHome(workspace), name, file, r.ContentLength)
+	var full *quota.FullError
 	var size *artifacts.SizeError
 	var tooLarge *http.MaxBytesError
 	switch {
-	case errors.As(err, &tooLarge) && quota && left < s.MaxDatasetBytes:
+	case errors.As(err, &full):
+		return s.doesNotFit(workspace, full)
+	case errors.As(err, &tooLarge) && limited && left < s.MaxDatasetBytes:
 		return s.checkStorage(ctx, s.view(ctx).In(workspace), workspace, left+1)
 	case errors.As(err, &tooLarge):
 		return s.tooLarge()

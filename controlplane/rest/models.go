@@ -35,14 +35,9 @@ func (s *Server) requestModelUploads(ctx context.Context, in *modelUploadsIn) (*
 	if len(faults) > 0 {
 		return nil, invalid(faults...)
 	}
-	if model.Workspace != "" {
-		size := int64(0)
-		for _, f := range model.Files {
-			size += f.Size
-		}
-		if err := s.checkStorage(ctx, s.view(ctx).In(model.Workspace), model.Workspace, size); err != nil {
-			return nil, err
-		}
+	paid, err := s.reserveModel(ctx, model.Workspace, model.Files, nil)
+	if err != nil {
+		return nil, err
 	}
 	stored, err := s.Objects.Present(ctx, model.Files)
 	if err != nil {
@@ -59,7 +54,7 @@ func (s *Server) requestModelUploads(ctx context.Context, in *modelUploadsIn) (*
 		if f.Size > api.MaxPut {
 			continue // uploaded in parts
 		}
-		if reply.Files[i].URL, err = s.putLink(ctx, f); err != nil {
+		if reply.Files[i].URL, err = s.putLink(paid.links(ctx, f.Size), f); err != nil {
 			return nil, err
 		}
 	}
@@ -113,6 +108,13 @@ func (s *Server) createModel(ctx context.Context, in *createModelIn) (*createMod
 	case err != nil && !errors.Is(err, state.ErrNotFound):
 		return nil, err
 	}
+	paid, err := s.reserveModel(ctx, model.Workspace, model.Files, nil)
+	if err != nil {
+		return nil, err
+	}
+	if model.Workspace == "" {
+		model.ChargedTo = paid.workspace
+	}
 	if err := s.verifyModel(ctx, model); err != nil {
 		return nil, err
 	}
@@ -125,6 +127,7 @@ func (s *Server) createModel(ctx context.Context, in *createModelIn) (*createMod
 	if err != nil {
 		return nil, err
 	}
+	s.uploads.Arrived(model.Files)
 	// Files shared with another model may have been deleted together with that model.
 	if err := s.verifyStored(ctx, "files", model.Files); err != nil {
 		return nil, err

@@ -17,8 +17,8 @@ func (s *Server) multipartRoutes() {
 	add(s, api.RoleNode, op("POST", attempts+string(api.MultipartLinks), tagAgents, "link-parts", "Get presigned URLs to upload parts of an attempt's file", lenient), step(s.attemptFile, s.linkParts))
 	add(s, api.RoleNode, op("POST", attempts+string(api.MultipartComplete), tagAgents, "complete-multipart", "Complete the multipart upload of an attempt's file", lenient), step(s.attemptFile, s.completeParts))
 	add(s, api.RoleNode, op("POST", attempts+string(api.MultipartAbort), tagAgents, "abort-multipart", "Abort the multipart upload of an attempt's file", lenient), step(s.attemptFile, s.abortParts))
-	add(s, api.RoleUser, op("POST", models+string(api.MultipartBegin), tagModels, "begin-model-multipart", "Start or continue the multipart upload of a base model's file", lenient), step(s.modelFile, s.joinParts))
-	add(s, api.RoleUser, op("POST", models+string(api.MultipartLinks), tagModels, "link-model-parts", "Get presigned URLs to upload parts of a base model's file", lenient), step(s.modelFile, s.linkParts))
+	add(s, api.RoleUser, op("POST", models+string(api.MultipartBegin), tagModels, "begin-model-multipart", "Start or continue the multipart upload of a base model's file", lenient), step(s.modelFile, s.withRoom(s.joinParts)))
+	add(s, api.RoleUser, op("POST", models+string(api.MultipartLinks), tagModels, "link-model-parts", "Get presigned URLs to upload parts of a base model's file", lenient), step(s.modelFile, s.withRoom(s.linkParts)))
 	add(s, api.RoleUser, op("POST", models+string(api.MultipartComplete), tagModels, "complete-model-multipart", "Complete the multipart upload of a base model's file", lenient), step(s.modelFile, s.completeParts))
 	add(s, api.RoleUser, op("POST", models+string(api.MultipartAbort), tagModels, "abort-model-multipart", "Abort the multipart upload of a base model's file", lenient), step(s.modelFile, s.abortParts))
 }
@@ -29,11 +29,16 @@ type multipartFile struct {
 	file     api.Artifact
 	uploadID string
 	parts    []api.UploadPart
+	// Only for the file of a base model:
+	workspace string
+	paid      charge
 }
+
+type partsStep func(context.Context, multipartFile) (api.Multipart, error)
 
 // step returns the handler of one step of a multipart upload. locate checks the request and
 // finds the file's key.
-func step[In any](locate func(context.Context, *In) (multipartFile, error), do func(context.Context, multipartFile) (api.Multipart, error)) func(context.Context, *In) (*one[api.Multipart], error) {
+func step[In any](locate func(context.Context, *In) (multipartFile, error), do partsStep) func(context.Context, *In) (*one[api.Multipart], error) {
 	return func(ctx context.Context, in *In) (*one[api.Multipart], error) {
 		f, err := locate(ctx, in)
 		if err != nil {
@@ -89,8 +94,39 @@ func (s *Server) modelFile(ctx context.Context, in *modelMultipartIn) (multipart
 	if i < 0 {
 		return f, fault("file", "%q is not a file of the model", in.Body.File)
 	}
-	f.file = model.Files[i]
+	f.file, f.workspace = model.Files[i], model.Workspace
 	return f, nil
+}
+
+// withRoom returns a step that first reserves room for a model's file and its parts.
+func (s *Server) withRoom(do partsStep) partsStep {
+	return func(ctx context.Context, f multipartFile) (m api.Multipart, err error) {
+		if err := checkParts(f.parts); err != nil {
+			return m, err
+		}
+		if f.paid, err = s.reserveModel(ctx, f.workspace, []api.Artifact{f.file}, f.parts); err != nil {
+			return m, err
+		}
+		return do(ctx, f)
+	}
+}
+
+func checkParts(parts []api.UploadPart) error {
+	if len(parts) > api.MaxPartLinks {
+		return fault("parts", "has %d items, want 1 to %d", len(parts), api.MaxPartLinks)
+	}
+	for i, p := range parts {
+		field := fmt.Sprintf("parts[%d]", i)
+		switch {
+		case p.Number < 1 || p.Number > api.MaxParts:
+			return fault(field+".number", "is %d, want 1 to %d", p.Number, api.MaxParts)
+		case p.Size < 0 || p.Size > api.MaxPut:
+			return fault(field+".size", "is %d bytes, want 0 to %d", p.Size, int64(api.MaxPut))
+		case !sha256Hex.MatchString(p.SHA256):
+			return fault(field+".sha256", "is not a SHA-256 in hex")
+		}
+	}
+	return nil
 }
 
 func (s *Server) beginParts(ctx context.Context, f multipartFile) (api.Multipart, error) {
@@ -121,19 +157,15 @@ func (s *Server) linkParts(ctx context.Context, f multipartFile) (api.Multipart,
 	if f.uploadID == "" {
 		return m, fault("upload_id", "is required")
 	}
-	if n := len(f.parts); n == 0 || n > api.MaxPartLinks {
-		return m, fault("parts", "has %d items, want 1 to %d", n, api.MaxPartLinks)
+	if len(f.parts) == 0 {
+		return m, fault("parts", "has 0 items, want 1 to %d", api.MaxPartLinks)
 	}
-	for i, p := range f.parts {
-		field := fmt.Sprintf("parts[%d]", i)
-		switch {
-		case p.Number < 1 || p.Number > api.MaxParts:
-			return m, fault(field+".number", "is %d, want 1 to %d", p.Number, api.MaxParts)
-		case !sha256Hex.MatchString(p.SHA256):
-			return m, fault(field+".sha256", "is not a SHA-256 in hex")
-		}
+	if err := checkParts(f.parts); err != nil {
+		return m, err
+	}
+	for _, p := range f.parts {
 		var err error
-		if p.URL, err = s.Objects.PresignPart(ctx, f.file.Bucket, f.file.Key, f.uploadID, p); err != nil {
+		if p.URL, err = s.Objects.PresignPart(f.paid.links(ctx, p.Size), f.file.Bucket, f.file.Key, f.uploadID, p); err != nil {
 			return m, err
 		}
 		m.Parts = append(m.Parts, p)

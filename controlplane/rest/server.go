@@ -15,8 +15,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/connlimit"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/events"
+	"github.com/tunemesh/tunemesh/controlplane/quota"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 	"github.com/tunemesh/tunemesh/controlplane/wording"
 	"github.com/tunemesh/tunemesh/ui"
@@ -190,6 +192,7 @@ type Server struct {
 	decompressor decompressor
 	leadership   leadershipWatch
 	seals        *seals
+	uploads      *quota.Ledger
 	unapproved   sync.Map // ids of nodes without gossip keys, because they waited for approval
 	closeOnce    sync.Once
 }
@@ -205,6 +208,7 @@ func New(c Config) (*Server, error) {
 		s.Dispatch = &mirror{leader: c.Leader, store: c.Store, progress: s.running, log: s.Log}
 	}
 	s.feed = &feed{s: s}
+	s.uploads = &quota.Ledger{Room: s.roomOf, Present: s.Objects.Present, Clock: s.Clock}
 	s.relay.ended = func(job string) bool { j, err := s.whole.Job(job); return err != nil || j.State.Terminal() }
 	var err error
 	if s.decompressor, err = newDecompressor(maxFilesBody); err != nil {
@@ -232,7 +236,7 @@ func New(c Config) (*Server, error) {
 	}
 	// From the outside in: measure, recover from panics, check the browser, count the request, forward it to
 	// the leader, check the token, read the body, route.
-	h := s.limitLinks(s.readBody(s.knownQuery(s.notFound(s.mux))))
+	h := s.holdConnection(s.limitLinks(s.readBody(s.knownQuery(s.notFound(s.mux)))))
 	guard := s.guard()
 	if s.Audit != nil {
 		h = s.audited(guard.Wrap(s.identified(s.scoped(h))))
@@ -264,6 +268,7 @@ func (s *Server) HTTPServer() *http.Server { return NewHTTPServer(s.handler, s.L
 func NewHTTPServer(h http.Handler, log *slog.Logger) *http.Server {
 	return &http.Server{
 		Handler:           h,
+		ConnContext:       connlimit.Context,
 		ReadHeaderTimeout: 10 * time.Second,
 		IdleTimeout:       2 * time.Minute,
 		MaxHeaderBytes:    64 << 10,

@@ -31,6 +31,15 @@ func (v View) In(workspaces ...string) View {
 	return View{txn: v.txn, only: only, scope: "only " + strings.Join(slices.Compact(names), ", ")}
 }
 
+// OfJob returns a view of the workspace that a job belongs to. It is empty if there is no such job.
+func (v View) OfJob(id string) View {
+	j := first[jobRow](v.begin(), tableJobs, "id", id)
+	if j == nil {
+		return v.In()
+	}
+	return v.In(HomeOf(j.Workspace))
+}
+
 // Whole reports whether the view has all workspaces.
 func (v View) Whole() bool { return v.only == nil }
 
@@ -97,6 +106,11 @@ func (s scope) show(row any) any {
 	case *api.Dataset:
 		seen = s.only[HomeOf(r.Workspace)]
 	case *api.Model:
+		if r.ChargedTo != "" && !s.only[r.ChargedTo] {
+			shared := *r
+			shared.ChargedTo = ""
+			row = &shared
+		}
 		seen = r.Workspace == "" || s.only[r.Workspace]
 	case *Deletion:
 		seen = r.Kind == api.DeletionModel && r.Workspace == "" || s.only[HomeOf(r.Workspace)]

@@ -3741,6 +3741,8 @@ export interface components {
             architecture: string;
             /** @description part of the Tunemesh release; the next release may replace it */
             bundled?: boolean;
+            /** @description workspace for whose quota a shared model counts; only its members see this */
+            charged_to?: string;
             /** Format: date-time */
             created_at: string;
             files: components["schemas"]["Artifact"][];
