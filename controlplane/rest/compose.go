@@ -48,8 +48,9 @@ func (s *Server) composeOne(ctx context.Context, view state.View, a api.Attempt,
 }
 
 // describe returns the input of an attempt: its config, and the outputs and artifacts of the
-// stages before it.
+// stages before it. It sees only the job's own workspace, whatever the config names and whoever asks.
 func describe(view state.View, a api.Attempt) (api.Assignment, api.Stage, error) {
+	view = view.OfJob(a.JobID)
 	out := api.Assignment{Fence: a.Fence, JobID: a.JobID, Attempt: a.Number, Devices: a.Devices, TraceParent: a.TraceParent, PreviousOutput: map[string]json.RawMessage{}}
 	job, err := view.Job(a.JobID)
 	if err != nil {

@@ -22,40 +22,7 @@ const (
 
 const maxAdapterConfig = 1 << 20
 
-// checkAdapters checks every training.init_adapter of a job. It must name a job of this mesh
-// that has made an adapter for the same base model.
-func checkAdapters(view state.View, c state.CreateJob) []api.FieldError {
-	var faults []api.FieldError
-	for i, n := range c.Pipeline.Stages {
-		if n.Kind != api.KindTraining {
-			continue
-		}
-		config, prefix, err := trainingConfig(c, i)
-		if err != nil || config.Training.InitAdapter == "" {
-			continue // checkJob reports a config that cannot be read
-		}
-		if err := checkAdapter(view, config.Training.InitAdapter, c.Model); err != nil {
-			faults = append(faults, api.FieldError{Field: prefix + ".training.init_adapter", Message: err.Error()})
-		}
-	}
-	return faults
-}
-
-// continues returns the jobs whose adapters a job continues to train.
-func continues(c state.CreateJob) []string {
-	var out []string
-	for i, n := range c.Pipeline.Stages {
-		if n.Kind != api.KindTraining {
-			continue
-		}
-		config, _, err := trainingConfig(c, i)
-		if id := config.Training.InitAdapter; err == nil && id != "" && !slices.Contains(out, id) {
-			out = append(out, id)
-		}
-	}
-	return out
-}
-
+// checkAdapter returns an error unless a job has made an adapter for a base model.
 func checkAdapter(view state.View, id, model string) error {
 	if !jobID.MatchString(id) {
 		return fmt.Errorf("is %q, want the id of a job that trained an adapter (a folder works only if you run the stage by hand)", id)
@@ -166,16 +133,5 @@ func (s *Server) adapterConfig(ctx context.Context, view state.View, id string) 
 // trainingConfig returns the config of a training stage with defaults, and the path of the
 // object that contains its training settings.
 func trainingConfig(c state.CreateJob, i int) (config contract.Config, prefix string, err error) {
-	n := c.Pipeline.Stages[i]
-	prefix, raw := "config", c.Spec.Config
-	if len(n.Config) > 0 {
-		if raw, err = overlay(c.Spec.Config, n.Config); err != nil {
-			return config, prefix, err
-		}
-		if own, _ := contract.ParseConfig(n.Config, false); !isZero(own.Training) {
-			prefix = fmt.Sprintf("pipeline.stages[%d].config", i)
-		}
-	}
-	config, err = contract.ParseConfig(raw, false)
-	return config.WithDefaults(), prefix, err
+	return configOfStage(c, i, "training")
 }

@@ -2,7 +2,6 @@ package rest
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -134,11 +133,6 @@ func reserve(n *api.StageSpec, chosen plan.Plan) {
 	if *need == 0 {
 		*need = chosen.Estimate.Total()
 	}
-}
-
-func isZero(t contract.TrainingConfig) bool {
-	data, err := json.Marshal(t)
-	return err == nil && string(data) == "{}"
 }
 
 // preferenceTask is the task whose samples have two answers each.

@@ -108,7 +108,6 @@ func (s *Server) submitJob(ctx context.Context, in *submitIn) (*submitOut, error
 			return nil, err
 		}
 	}
-	command.Continues = continues(command)
 	command.Owner = owner(ctx)
 	command.At = s.Clock().UTC()
 	command.TraceParent = tracing.Parent(ctx)
@@ -142,6 +141,9 @@ func (s *Server) checkJob(view state.View, spec api.JobSpec) (state.CreateJob, [
 	pipeline := api.DefaultPipeline()
 	if spec.Pipeline != nil {
 		pipeline = *spec.Pipeline
+	}
+	if tooLarge := checkSize(spec.Config, pipeline); len(tooLarge) > 0 {
+		return state.CreateJob{}, append(faults, tooLarge...)
 	}
 	faults = append(faults, requireEngines(spec.Config, &pipeline)...)
 	pipeline = pipeline.Normalize()
@@ -195,9 +197,35 @@ func (s *Server) checkJob(view state.View, spec api.JobSpec) (state.CreateJob, [
 	}
 	command := state.CreateJob{Spec: spec, Pipeline: pipeline, Model: model}
 	if !slices.ContainsFunc(faults, func(f api.FieldError) bool { return f.Field != "dataset_id" }) {
-		faults = append(faults, checkAdapters(view, command)...)
+		var more []api.FieldError
+		command.Continues, more = referencedJobs(view, command)
+		faults = append(faults, more...)
 	}
 	return command, faults
+}
+
+// Limits of the bytes of a job's config times its stages. Each stage gets a copy, and some are checked.
+const (
+	maxCopiedConfig  = 4 << 20
+	maxCheckedConfig = state.MaxEntry
+)
+
+// checkSize returns errors if a job is too large to be checked any further.
+func checkSize(config json.RawMessage, p api.Pipeline) []api.FieldError {
+	if faults := p.ValidateSize(); len(faults) > 0 {
+		return faults
+	}
+	checked := 0
+	for _, n := range p.Normalize().Stages {
+		if _, refers := jobSettings[n.Kind]; refers || n.Kind != api.KindCustom && len(n.Config) > 0 {
+			checked++
+		}
+	}
+	if most := min(maxCopiedConfig/len(p.Stages), maxCheckedConfig/max(checked, 1)); len(config) > most {
+		message := fmt.Sprintf("is %d bytes, at most %d are allowed with this pipeline: put large data into the dataset", len(config), most)
+		return []api.FieldError{{Field: "config", Message: message}}
+	}
+	return nil
 }
 
 // applyPolicy changes the configs of a job as the cluster's settings demand, and returns an error

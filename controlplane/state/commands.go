@@ -44,7 +44,7 @@ type CreateJob struct {
 	Pipeline api.Pipeline `json:"pipeline"`
 	Model    string       `json:"model,omitempty"`
 	Owner    api.Owner    `json:"owner,omitzero"`
-	// Continues lists the jobs whose adapters the job continues to train.
+	// Continues lists the jobs whose tuned models the job continues to train, or serves.
 	Continues []string `json:"continues,omitempty"`
 	// TraceParent is the trace span of the submit request.
 	TraceParent string    `json:"trace_parent,omitempty"`

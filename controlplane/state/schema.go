@@ -47,7 +47,7 @@ type (
 		// Base lists the base model files that the job was submitted with, if the model
 		// has been replaced since. Otherwise it is nil.
 		Base []api.Artifact `json:"base,omitempty"`
-		// Continues lists the jobs whose adapters the job continues to train.
+		// Continues lists the jobs whose tuned models the job continues to train, or serves.
 		Continues []string `json:"continues,omitempty"`
 		// Submitted is nil unless the job's name or labels were changed since.
 		Submitted *submitted `json:"submitted,omitempty"`
