@@ -95,8 +95,8 @@ func (p Pipeline) Normalize() Pipeline {
 	return out
 }
 
-// Validate returns every error in a normalized pipeline, with the path of each field.
-func (p Pipeline) Validate() []FieldError {
+// ValidateSize is the part of Validate that says whether a pipeline has too few stages or is too large.
+func (p Pipeline) ValidateSize() []FieldError {
 	var faults []FieldError
 	fail := func(field, format string, args ...any) {
 		faults = append(faults, FieldError{Field: field, Message: fmt.Sprintf(format, args...)})
@@ -111,6 +111,15 @@ func (p Pipeline) Validate() []FieldError {
 		fail("pipeline", "cannot be encoded: %v", err)
 	} else if len(data) > MaxPipelineSize {
 		fail("pipeline", "is %d bytes, at most %d are allowed", len(data), MaxPipelineSize)
+	}
+	return faults
+}
+
+// Validate returns every error in a normalized pipeline, with the path of each field.
+func (p Pipeline) Validate() []FieldError {
+	faults := p.ValidateSize()
+	fail := func(field, format string, args ...any) {
+		faults = append(faults, FieldError{Field: field, Message: fmt.Sprintf(format, args...)})
 	}
 	known := map[string]bool{}
 	for i, n := range p.Stages {

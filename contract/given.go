@@ -15,7 +15,7 @@ func (g given) has(path string) bool { return g[path] }
 // Given reports whether the config document sets a field, such as training.rank.
 func (c Config) Given(path string) bool { return c.given.has(path) }
 
-// givenIn collects the fields of a JSON object and of its nested objects.
+// givenIn collects the fields of a config and of its sections. No setting lies deeper.
 func givenIn(data []byte) given {
 	g := given{}
 	g.walk("", data)
@@ -32,7 +32,9 @@ func (g given) walk(prefix string, data []byte) {
 		switch {
 		case string(value) == "null": // same as a missing field
 		case len(value) > 0 && value[0] == '{':
-			g.walk(path+".", value)
+			if prefix == "" {
+				g.walk(path+".", value)
+			}
 		default:
 			g[path] = true
 		}

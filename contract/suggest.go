@@ -16,8 +16,15 @@ var otherNames = map[string]string{
 	"base_model": "model", "model_name_or_path": "model", "system_prompt": "instruction",
 }
 
+// maxTypo is the length in bytes beyond which a name is not a misspelling of any of ours. Comparing
+// takes time that grows with the product of two lengths.
+const maxTypo = 128
+
 // Suggest returns settings that a user may have meant by an unknown one, the best first.
 func Suggest(unknown string) []string {
+	if len(unknown) > maxTypo {
+		return nil
+	}
 	if _, name, _ := cutLast(unknown); otherNames[strings.ToLower(name)] != "" {
 		return []string{otherNames[strings.ToLower(name)]}
 	}
@@ -73,6 +80,9 @@ func cutLast(path string) (before, last string, nested bool) {
 
 // Nearest returns those of the names that a user may have meant by an unknown one.
 func Nearest(unknown string, names []string) []string {
+	if len(unknown) > maxTypo {
+		return nil
+	}
 	unknown = strings.ToLower(unknown)
 	var out []string
 	nearest := max(1, min(len(unknown)/3, 3))

@@ -12,6 +12,13 @@ import (
 	"github.com/tunemesh/tunemesh/contract"
 )
 
+// Limits for the settings of custom stages. A path is repeated for each setting below it, and a setting
+// for each job, so a comparison could be thousands of times as large as the configs.
+const (
+	maxPath        = 128 // in bytes; a deeper object is compared as a whole
+	maxDifferences = 1000
+)
+
 // Compare compares two or more jobs. Differences of scores are to the first one.
 func Compare(jobs []api.JobDetail) api.Comparison {
 	out := api.Comparison{Settings: settings(jobs), Data: data(jobs), Scores: []api.ComparedMetric{}}
@@ -57,6 +64,9 @@ func settings(jobs []api.JobDetail) []api.Difference {
 	delete(names, "model") // the job knows which model its config meant
 	out := differing([]api.Difference{}, "model", jobs, func(i int) string { return jobs[i].Model })
 	for _, name := range slices.Sorted(maps.Keys(names)) {
+		if _, builtIn := defaults[name]; !builtIn && len(out) >= maxDifferences {
+			continue
+		}
 		out = differing(out, name, jobs, func(i int) string {
 			if v, ok := values[i][name]; ok {
 				return v
@@ -84,7 +94,11 @@ func flatten(out map[string]string, prefix string, conf map[string]any) {
 		switch v := v.(type) {
 		case nil: // the default
 		case map[string]any:
-			flatten(out, prefix+name+".", v)
+			if len(prefix)+len(name) > maxPath {
+				out[prefix+name] = text(v)
+			} else {
+				flatten(out, prefix+name+".", v)
+			}
 		default:
 			out[prefix+name] = text(v)
 		}

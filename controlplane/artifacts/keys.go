@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"path"
 	"regexp"
 	"strconv"
 	"strings"
@@ -67,9 +66,9 @@ func Nested(names []string) (string, string) {
 		known[n] = true
 	}
 	for _, n := range names {
-		for dir := path.Dir(n); dir != "."; dir = path.Dir(dir) {
-			if known[dir] {
-				return dir, n
+		for i := range min(len(n), maxName) { // CheckName refuses longer names
+			if n[i] == '/' && known[n[:i]] {
+				return n[:i], n
 			}
 		}
 	}

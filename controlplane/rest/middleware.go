@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/controlplane/shape"
 )
 
 // Limits of request bodies in bytes. Uploads have their own limits.
@@ -41,6 +42,18 @@ func bodyLimit(pattern string) int64 {
 	return maxBody
 }
 
+// bodyShape returns what the JSON of a route may contain.
+func bodyShape(pattern string) shape.Limits {
+	const values, nameBytes = 20_000, 1024
+	switch {
+	case bodyLimit(pattern) > maxBody: // lists of events and files, with whatever a stage has put into them
+		return shape.Limits{Values: 2 * values, Levels: 2}
+	case pattern == "POST /api/v1/ai/detect-task", pattern == "POST /api/v1/ai/explain-metrics": // rows of data, points of curves
+		return shape.Limits{Values: 10 * values, NameBytes: nameBytes}
+	}
+	return shape.Limits{Values: values, NameBytes: nameBytes}
+}
+
 // readBody reads a body completely before the handler runs, so that a body that is too large,
 // too slow or broken gets an error of its own.
 func (s *Server) readBody(next http.Handler) http.Handler {
@@ -69,8 +82,8 @@ func (s *Server) readBody(next http.Handler) http.Handler {
 			writeProblem(w, r, bodyProblem(err, limit))
 			return
 		}
-		if tooDeep(data) {
-			writeProblem(w, r, &problem(http.StatusBadRequest, api.ProblemInvalid, "the request's body is nested more than %d levels deep", maxDepth).Problem)
+		if err := bodyShape(pattern).Check(data); err != nil {
+			writeProblem(w, r, &problem(http.StatusBadRequest, api.ProblemInvalid, "the request's body %v", err).Problem)
 			return
 		}
 		r.Body = io.NopCloser(bytes.NewReader(data))

@@ -59,6 +59,7 @@ func (s *Server) verifyModel(ctx context.Context, model api.Model) error {
 	for _, f := range model.Files {
 		if _, ok := known[f.SHA256]; !ok {
 			fresh = append(fresh, f)
+			known[f.SHA256] = f // a file with several names is read once
 		}
 	}
 	if err := s.verifyStored(ctx, "files", model.Files); err != nil {

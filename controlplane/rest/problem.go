@@ -16,6 +16,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/consensus"
+	"github.com/tunemesh/tunemesh/controlplane/shape"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -34,7 +35,7 @@ type problemError struct {
 func (p *problemError) Error() string                { return p.Problem.Error() }
 func (p *problemError) GetStatus() int               { return p.Status }
 func (p *problemError) ContentType(string) string    { return problemType }
-func (p *problemError) MarshalJSON() ([]byte, error) { return json.Marshal(p.Problem) }
+func (p *problemError) MarshalJSON() ([]byte, error) { return json.Marshal(shape.Shorten(p.Problem)) }
 func (p *problemError) UnmarshalJSON(b []byte) error { return json.Unmarshal(b, &p.Problem) }
 func (p *problemError) GetHeaders() http.Header {
 	h := http.Header{}
@@ -149,7 +150,7 @@ func writeProblem(w http.ResponseWriter, r *http.Request, p *api.Problem) {
 		h.Set("Retry-After", retryAfter)
 	}
 	w.WriteHeader(p.Status)
-	_ = json.NewEncoder(w).Encode(p)
+	_ = json.NewEncoder(w).Encode(shape.Shorten(*p))
 }
 
 // writeError writes any error as a problem document.
@@ -187,7 +188,7 @@ func (s *Server) fromHuma(ctx huma.Context, _ string, v any) (any, error) {
 		p.Hint = "send the header Content-Type: application/json"
 		return p, nil
 	}
-	for _, d := range e.Errors {
+	for _, d := range e.Errors[:min(len(e.Errors), shape.MaxErrors+1)] {
 		if d == nil {
 			continue
 		}

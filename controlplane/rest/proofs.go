@@ -39,9 +39,10 @@ func (s *Server) toProve(model api.Model) []string {
 func (s *Server) verifyProofs(ctx context.Context, model api.Model, m api.ModelManifest) error {
 	known := s.baseFiles(model.Name)
 	asked := s.challenges.valid(proverOf(ctx), m.Challenge, s.Clock(), proofTime)
+	proved := map[string]bool{} // a file with several names is read once
 	for i, f := range model.Files {
 		have, ok := known[f.SHA256]
-		if !ok {
+		if !ok || proved[f.SHA256] {
 			continue
 		}
 		if !asked || m.Proofs[f.Name] == "" {
@@ -61,6 +62,7 @@ func (s *Server) verifyProofs(ctx context.Context, model api.Model, m api.ModelM
 		if !hmac.Equal([]byte(want), []byte(m.Proofs[f.Name])) {
 			return fault(fmt.Sprintf("files[%d].sha256", i), "is that of another model's file, but the proof that you have this file is wrong")
 		}
+		proved[f.SHA256] = true
 	}
 	return nil
 }

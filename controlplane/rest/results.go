@@ -35,12 +35,12 @@ func (s *Server) getMetrics(ctx context.Context, in *metricsIn) (*listOut[api.Cu
 	if err := s.fresh(ctx, in.ReadParams); err != nil {
 		return nil, err
 	}
-	names := in.Names
+	names := distinct(in.Names)
 	if len(names) == 0 {
 		names = []string{"loss", "eval_loss"}
 	}
 	var out []api.Curve
-	for _, id := range in.Jobs {
+	for _, id := range distinct(in.Jobs) {
 		if _, err := s.view(ctx).Job(id); err != nil {
 			return nil, err
 		}
@@ -51,6 +51,16 @@ func (s *Server) getMetrics(ctx context.Context, in *metricsIn) (*listOut[api.Cu
 		out = append(out, list...)
 	}
 	return listed(out), nil
+}
+
+// distinct returns a short list without its repetitions, each of which would make the answer larger.
+func distinct(list []string) (out []string) {
+	for _, item := range list {
+		if !slices.Contains(out, item) {
+			out = append(out, item)
+		}
+	}
+	return out
 }
 
 type comparisonIn struct {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/controlplane/shape"
 )
 
 // People's API refuses what it does not know: a misspelt field or parameter would otherwise have no
@@ -29,12 +30,20 @@ func queryNames(o *huma.Operation) []string {
 	return names
 }
 
+// maxQuery limits a query in bytes, because a filter is compared with every item of a list. Proxies
+// commonly allow no more.
+const maxQuery = 8 << 10
+
 // knownQuery refuses query parameters that a route does not have.
 func (s *Server) knownQuery(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		known, strict := s.queries[s.route(r)]
 		if r.URL.RawQuery == "" || !strict {
 			next.ServeHTTP(w, r)
+			return
+		}
+		if len(r.URL.RawQuery) > maxQuery {
+			s.writeError(w, r, fault("query", "is %d bytes long, at most %d are allowed", len(r.URL.RawQuery), maxQuery))
 			return
 		}
 		given, err := url.ParseQuery(r.URL.RawQuery)
@@ -44,7 +53,7 @@ func (s *Server) knownQuery(next http.Handler) http.Handler {
 		}
 		var faults []api.FieldError
 		for _, name := range slices.Sorted(maps.Keys(given)) {
-			if !slices.Contains(known, name) {
+			if !slices.Contains(known, name) && len(faults) <= shape.MaxErrors {
 				faults = append(faults, api.FieldError{Field: name, Message: "is not a parameter here" + instead(name, known)})
 			}
 		}
