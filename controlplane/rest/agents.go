@@ -9,6 +9,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/danielgtaylor/huma/v2/adapters/humago"
+
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/contract"
 	"github.com/tunemesh/tunemesh/controlplane/artifacts"
@@ -21,6 +24,14 @@ var nodeID = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$`)
 type registerIn struct {
 	ID   string `path:"id" doc:"id of the node"`
 	Body api.Registration
+
+	request *http.Request
+}
+
+// Resolve implements huma.Resolver.
+func (in *registerIn) Resolve(ctx huma.Context) []error {
+	in.request, _ = humago.Unwrap(ctx)
+	return nil
 }
 
 func (s *Server) registerNode(ctx context.Context, in *registerIn) (*one[api.RegistrationReply], error) {
@@ -37,6 +48,11 @@ func (s *Server) registerNode(ctx context.Context, in *registerIn) (*one[api.Reg
 		return nil, fault("protocol", "is %d: this server supports 1 to %d", r.Protocol, api.ProtocolVersion)
 	case r.Capability.CPU.Cores < 0 || r.Capability.MemoryBytes < 0 || r.Capability.DiskBytes < 0:
 		return nil, fault("capability", "contains a negative size")
+	}
+	if target, from := r.Capability.MetricsAddr, s.nodeAddress(in.request); target != "" && !mayScrape(target, from) {
+		s.Log.Warn("Prometheus is not told of a node's metrics, because their address is not the one that the node connects from",
+			"node", in.ID, "metrics", fmt.Sprintf("%.100s", target), "from", from.String())
+		r.Capability.MetricsAddr = ""
 	}
 	node := api.Node{
 		ID: in.ID, Name: r.Name, PublicKey: r.PublicKey, Labels: r.Labels, Capability: r.Capability,

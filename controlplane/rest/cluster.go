@@ -3,6 +3,7 @@ package rest
 import (
 	"context"
 	"net/http"
+	"slices"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -160,8 +161,14 @@ func (s *Server) listServers(ctx context.Context, in *listServersIn) (*listOut[a
 	return serverOrder.page(only(s.Cluster.Peers(ctx), func(p api.Peer) bool { return in.Suffrage == "" || string(p.Suffrage) == in.Suffrage }), in.ListParams)
 }
 
-func (s *Server) listGossip(context.Context, *struct{}) (*one[api.Gossip], error) {
-	return &one[api.Gossip]{s.Cluster.Gossip()}, nil
+func (s *Server) listGossip(ctx context.Context, _ *struct{}) (*one[api.Gossip], error) {
+	view, gossip := s.view(ctx), s.Cluster.Gossip()
+	gossip.Members = slices.DeleteFunc(gossip.Members, func(m api.GossipMember) bool {
+		_, noNode := view.Node(m.ID)
+		_, noServer := view.Server(m.ID)
+		return !view.Whole() && noNode != nil && noServer != nil && m.ID != gossip.Server
+	})
+	return &one[api.Gossip]{gossip}, nil
 }
 
 func (s *Server) gossipKey(ctx context.Context, in *readIn) (*one[api.GossipKeyStatus], error) {
