@@ -96,7 +96,7 @@ type Config struct {
 	// AllowedHosts are further names at which clients reach the API, besides addresses, this
 	// server's own names and those in Advertise, URL and Join. See rest.Hosts.
 	AllowedHosts []string
-	// PublicMetrics serves /metrics without a token even if HTTPAddr is not a loopback address.
+	// PublicMetrics serves /metrics without a token. They name the jobs of all workspaces.
 	PublicMetrics bool
 
 	Version api.Version

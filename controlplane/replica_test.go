@@ -41,7 +41,7 @@ func TestAReadReplicaServesWithoutAVote(t *testing.T) {
 	store := startStore(t, t.TempDir())
 	defer store.Close()
 	leading := withStore(t, store)
-	leading.ForgetReplicas = 3 * time.Second
+	leading.ForgetReplicas, leading.PublicMetrics = 3*time.Second, true
 	first := open(t, leading)
 	defer closing(t, first)()
 	admin, done := user(t, first)
@@ -51,7 +51,7 @@ func TestAReadReplicaServesWithoutAVote(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := joining(t, first, "replica", made.Token)
-	c.Replica = true
+	c.Replica, c.PublicMetrics = true, true
 	began := time.Now()
 	replica := open(t, c)
 	t.Logf("the replica was ready after %s", time.Since(began).Round(time.Millisecond))

@@ -172,9 +172,9 @@ func TestTheAPIRefusesRequestsWithoutAToken(t *testing.T) {
 	}
 }
 
-// /metrics contains the names of jobs. If others can reach the address, it needs a token of role
-// metrics, unless the operator makes it public. That token is good for nothing else.
-func TestMetricsNeedATokenWhereOthersCanReachThem(t *testing.T) {
+// /metrics contains the names of jobs. It needs a token of role metrics, also on loopback, where a proxy
+// may be in front, unless the operator makes it public. That token is good for nothing else.
+func TestMetricsNeedAToken(t *testing.T) {
 	t.Parallel()
 	status := func(t *testing.T, c controlplane.Config, path string, role api.Role) int {
 		t.Helper()
@@ -223,7 +223,7 @@ func TestMetricsNeedATokenWhereOthersCanReachThem(t *testing.T) {
 		path   string
 		want   int
 	}{
-		"on loopback":                     {"127.0.0.1:0", false, "", "/metrics", http.StatusOK},
+		"on loopback":                     {"127.0.0.1:0", false, "", "/metrics", http.StatusUnauthorized},
 		"on every address":                {"0.0.0.0:0", false, "", "/metrics", http.StatusUnauthorized},
 		"on every address, with a token":  {"0.0.0.0:0", false, api.RoleMetrics, "/metrics", http.StatusOK},
 		"on every address, made public":   {"0.0.0.0:0", true, "", "/metrics", http.StatusOK},

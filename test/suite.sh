@@ -56,6 +56,11 @@ security) #     every route against everybody; a rogue node, stage and web page;
     APageOfAnotherSite OnlyTheServersOwnNames ABrowserSignsIn ViewersGetNoLinks JobConfigsShowNoSecrets \
     WorkspacesCannotSee ASessionStaysInItsWorkspace ForgedAccessTokens ATokenNeverExceeds GuessingIsSlowed AnAddressGivesNobody \
     EachUserHasItsOwn JobSubmissionsAndAI WrongTokens OneCaller ADeeplyNested TheAuditLog
+  attack ./controlplane IdleConnectionsCannot MetricsNeedAToken
+  attack ./controlplane/rest AJobCannotName AnAssignmentHasNothing ASmallRequestCosts ACurveThatIsNamedTwice QuotaCountsShared QuotaCountsUploads \
+    QuotaCannotBeEvaded QuotaHoldsFor GossipShowsOnly ANodeCannotSendPrometheus
+  attack ./connlimit TheGreediestLoses
+  attack ./results AComparisonIsNotMuchLarger
   attack ./controlplane/dispatch AStageOnASilentNode
   attack ./controlplane/state TheAuditLog EveryManipulation ARestoreContinues
   attack ./controlplane/audit ManyRefused

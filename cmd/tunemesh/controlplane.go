@@ -98,7 +98,7 @@ them, use "tunemesh cluster settings".`,
 	settings.SecretFile(flags, &f.s3KeyFile, "s3-access-key", "`FILE` with the access key for the S3 server (default: TUNEMESH_S3_ACCESS_KEY)")
 	settings.SecretFile(flags, &f.s3SecretFile, "s3-secret-key", "`FILE` with the secret key for the S3 server (default: TUNEMESH_S3_SECRET_KEY)")
 	flags.BoolVar(&f.s3.Secure, "s3-tls", false, "use https for the S3 server")
-	flags.BoolVar(&f.metrics, "public-metrics", false, "serve /metrics without a token; otherwise a token with the role metrics is required unless --http-addr is loopback")
+	flags.BoolVar(&f.metrics, "public-metrics", false, "serve /metrics without a token; otherwise a token with the role metrics is required")
 	hostFlag(cmd, &c.allowedHosts)
 	redisFlag(cmd, &c.redisURL)
 	wordingFlags(cmd, &c.wording)

@@ -41,6 +41,8 @@ using that one, unless you add --server with the address of this mesh.`,
 				return err
 			}
 			c.log = log
+			// Another host name is the sign of a proxy, through which others reach loopback too.
+			c.publicMetrics = onLoopback("http://"+c.httpAddr) && len(c.allowedHosts) == 0
 			if c.dir == "" {
 				if c.dir, err = devFolder(); err != nil {
 					return err

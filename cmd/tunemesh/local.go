@@ -48,6 +48,7 @@ type localConfig struct {
 	redisURL                       string
 	wording                        wording.Config // for the assistant; without an address, off
 	events                         controlplane.EventsConfig
+	publicMetrics                  bool             // of the server
 	metricsAddr                    string           // of the agent; empty to disable metrics
 	stages                         nodeagent.Config // what stages may touch; see stageFlags
 	log                            *slog.Logger
@@ -89,7 +90,7 @@ func startLocal(ctx context.Context, c localConfig) (*local, error) {
 		return nil, err
 	}
 	// TLS is useless here: everything runs in one process on loopback.
-	config.PlainHTTP = true
+	config.PlainHTTP, config.PublicMetrics = true, c.publicMetrics
 	config.Bootstrap, config.ElectionTimeout = true, 200*time.Millisecond
 	server, err := openServer(ctx, config)
 	if err != nil {

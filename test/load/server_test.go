@@ -67,7 +67,7 @@ func runServer(args []string) error {
 	}
 	c := controlplane.Config{
 		Dir: args[0], HTTPAddr: args[1], RaftAddr: args[2], GossipAddr: "127.0.0.1:0", Name: filepath.Base(args[0]), PlainHTTP: true,
-		S3Child: s3test.Command(), Bootstrap: len(args) == 3,
+		S3Child: s3test.Command(), Bootstrap: len(args) == 3, PublicMetrics: true,
 		Models: map[string]controlplane.BundledModel{"tiny": {Files: fstest.MapFS{
 			"config.json":       {Data: []byte(`{"architectures":["LlamaForCausalLM"]}`)},
 			"model.safetensors": {Data: []byte("not read by the control plane")},
