@@ -50,13 +50,16 @@ type limit struct {
 // 90 conversations, then differs by 0.01 nats on average and by 0.09 at the worst of 40 positions,
 // but in F16 by less than 0.00001. A wrong scale and a missing or transposed matrix change the
 // average far more. For quantized formats the limits only exclude useless files; errors in single
-// weights are found by rowLimits. One logit of an unlikely token says little there: in a sound Q8_0 file
-// it was off by a fifth of the largest, with 0.001 nats on average.
+// weights are found by rowLimits.
+//
+// In Q8_0, the logits of the tuned tunemesh-mini differ by less than 0.01 of the largest, and those of
+// SmolLM2-135M by 0.04. Only a random model with an adapter larger than its weights reached 0.2, because its
+// attention amplifies the rounding; llama.cpp's quantizer writes the same bytes for it (see test/gguf).
 var limits = map[string]limit{
 	weights.F32:  {1e-3, 1e-4, 1e-4},
 	weights.F16:  {1e-2, 1e-3, 1e-3},
 	weights.BF16: {8e-2, 0.5, 5e-2},
-	"Q8_0":       {0.3, 0.2, 0.05},
+	"Q8_0":       {0.15, 0.2, 0.05},
 	"Q4_K_M":     {0.8, 4, 1},
 }
 

@@ -144,7 +144,10 @@ func TestABrokenFileIsRefused(t *testing.T) {
 		})}, "the tokenizer of job_Q8_0.gguf encodes"},
 		"another base of the rotation": {damage{metadata: value("llama.rope.freq_base", func(any) any { return float32(20) })}, "does not match the tuned model"},
 		"another scale of the norms":   {damage{metadata: value("llama.attention.layer_norm_rms_epsilon", func(any) any { return float32(0.9) })}, "does not match the tuned model"},
-		"too few layers":               {damage{metadata: value("llama.block_count", func(any) any { return uint32(1) })}, "unexpected tensor"},
+		// Only the limit for single logits finds this one: they are off by 0.28 of the largest.
+		"a slightly lower base": {damage{metadata: value("llama.rope.freq_base", func(any) any { return float32(7000) })},
+			"does not match the tuned model"},
+		"too few layers": {damage{metadata: value("llama.block_count", func(any) any { return uint32(1) })}, "unexpected tensor"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := rewrite(t, filepath.Join(dir, "job_Q8_0.gguf"), c.damage)
