@@ -11,7 +11,11 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/lm/tokenizer"
 	"github.com/tunemesh/tunemesh/trainer/lm/weights"
 	"github.com/tunemesh/tunemesh/trainer/lm/weights/gguf"
+	stage "github.com/tunemesh/tunemesh/trainer/stage/export"
 )
+
+// fileTypes holds the numbers of llama.cpp's llama_ftype.
+var fileTypes = map[string]int{"Q4_K_M": 15, "Q8_0": 7}
 
 // Our Q4_K_M and Q8_0 files must equal what llama.cpp's own quantizer makes of our F32 file: the
 // same format for every tensor, and the same bytes.
@@ -35,13 +39,26 @@ func TestQuantizesAsLlamaCpp(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := folder(t, config, raw, weights.F32)
 			exact := export(t, dir, "F32")
-			for kind, ftype := range map[string]int{"Q4_K_M": 15, "Q8_0": 7} {
+			for kind, ftype := range fileTypes {
 				theirs := filepath.Join(t.TempDir(), "theirs.gguf")
 				j.Quantize(t, exact, theirs, ftype)
 				sameTensors(t, kind, export(t, dir, kind), theirs)
 			}
 		})
 	}
+}
+
+// With the large adapter, Q8_0 moves the logits at one of 32 positions by 0.2 of the largest (0.02 nats),
+// which the export stage refuses. The weights are the cause, not our quantizer: llama.cpp's writes the
+// same bytes. Attention scores reach 20 there, so the softmax amplifies the rounding. With the attention
+// probabilities of the exact model, 0.04 and 0.0007 nats remain. llama.cpp's rounding of activations is
+// not the cause either, because our engine finds the same difference in float32.
+func TestQuantizesSensitiveWeightsAsLlamaCpp(t *testing.T) {
+	j := llamacpp.New(t)
+	dir, _ := exportTuned(t, largeAdapter, `["f32"]`)
+	theirs := filepath.Join(t.TempDir(), "theirs.gguf")
+	j.Quantize(t, filepath.Join(dir, "job_F32.gguf"), theirs, fileTypes["Q8_0"])
+	sameTensors(t, "Q8_0", export(t, filepath.Join(dir, stage.MergedFolder), "Q8_0"), theirs)
 }
 
 func sameTensors(t *testing.T, kind, ours, theirs string) {

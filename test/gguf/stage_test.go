@@ -16,13 +16,16 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/stage/tunedtest"
 )
 
-// The export stage lets a program on the node check every GGUF file. Here that is llama.cpp, which
-// must predict the same as our engine, for each file and for the base model with the adapter.
-func TestLlamaCppAcceptsTheExportedFiles(t *testing.T) {
-	j := llamacpp.New(t)
-	t.Setenv(contract.EnvExportJudge, j.Command())
-	in := tunedtest.Job(t, tunedtest.Tickets(60), `{"model":"tiny"}`, weights.F32)
-	tunedtest.AddAdapter(t, &in, 0.3, func(c *adapter.Config, list []adapter.Tensor) []adapter.Tensor {
+// Sizes of the random adapter in exportTuned. The large one changes the matrices by more than their own
+// size. That shows errors well, but it also amplifies the rounding of Q8_0: see TestQuantizesSensitiveWeightsAsLlamaCpp.
+const smallAdapter, largeAdapter = 0.1, 0.3
+
+// exportTuned exports the tiny model with a random adapter of the given size. formats is the JSON list for
+// export.gguf. It returns the output folder.
+func exportTuned(t *testing.T, size float64, formats string) (string, stage.Summary) {
+	t.Helper()
+	in := tunedtest.Job(t, tunedtest.Tickets(60), `{"model":"tiny","export":{"gguf":`+formats+`}}`, weights.F32)
+	tunedtest.AddAdapter(t, &in, size, func(c *adapter.Config, list []adapter.Tensor) []adapter.Tensor {
 		c.UseRSLoRA = true // llama.cpp scales by alpha/rank, so the file must contain another alpha
 		return list
 	})
@@ -31,14 +34,32 @@ func TestLlamaCppAcceptsTheExportedFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	summary := r.Output[stage.OutputKey].(stage.Summary)
-	for name, most := range map[string]float64{"job_F16.gguf": 1e-4, "job_Q8_0.gguf": 2e-2, "job_Q4_K_M.gguf": 0.3, "job_adapter.gguf": 1e-6} {
-		p := summary.Parity[name]
-		if p.Judge == nil || p.Judge.Program != "llamacpp.mjs" || p.Judge.Positions < 8 || !(p.Judge.MaxKL <= most) || p.TrainedDelta != 0 {
-			t.Errorf("%s: %+v, llama.cpp found %+v", name, p, p.Judge)
-			continue
+	return in.OutputDir, r.Output[stage.OutputKey].(stage.Summary)
+}
+
+// The export stage lets a program on the node check every GGUF file. Here that is llama.cpp, which
+// must predict the same as our engine, for each file and for the base model with the adapter.
+func TestLlamaCppAcceptsTheExportedFiles(t *testing.T) {
+	j := llamacpp.New(t)
+	t.Setenv(contract.EnvExportJudge, j.Command())
+	for _, c := range []struct {
+		size    float64
+		formats string
+		maxKL   map[string]float64
+	}{
+		{largeAdapter, `["f16","q4_k_m"]`, map[string]float64{"job_F16.gguf": 1e-4, "job_Q4_K_M.gguf": 0.3, "job_adapter.gguf": 1e-6}},
+		{smallAdapter, `["q8_0"]`, map[string]float64{"job_Q8_0.gguf": 5e-3}},
+	} {
+		_, summary := exportTuned(t, c.size, c.formats)
+		for name, most := range c.maxKL {
+			p := summary.Parity[name]
+			if p.Judge == nil || p.Judge.Program != "llamacpp.mjs" || p.Judge.Positions < 8 || !(p.Judge.MaxKL <= most) || p.TrainedDelta != 0 {
+				t.Errorf("%s: %+v, llama.cpp found %+v", name, p, p.Judge)
+				continue
+			}
+			t.Logf("%s: read by llama.cpp mean KL %.2g, by us %.2g; the same best token at %.3f and %.3f of %d positions",
+				name, p.Judge.MeanKL, p.MeanKL, p.Judge.SameTop, p.SameTop, p.Judge.Positions)
 		}
-		t.Logf("%s: read by llama.cpp mean KL %.2g, by us %.2g; the same best token at %.3f and %.3f of %d positions", name, p.Judge.MeanKL, p.MeanKL, p.Judge.SameTop, p.SameTop, p.Judge.Positions)
 	}
 }
 
