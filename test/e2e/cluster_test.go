@@ -76,6 +76,12 @@ func (p *process) stop(signal os.Signal) {
 
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
+	return newClusterWith(t, func(store string) string { return store })
+}
+
+// newClusterWith starts a cluster that reaches its object store at the address that proxy returns.
+func newClusterWith(t *testing.T, proxy func(store string) string) *cluster {
+	t.Helper()
 	c := &cluster{t: t, dir: t.TempDir(), servers: map[string]*process{}, http: map[string]string{}, gossip: map[string]string{}}
 	t.Cleanup(func() {
 		for _, a := range c.agents {
@@ -97,6 +103,7 @@ func newCluster(t *testing.T) *cluster {
 		m.killAll()
 	})
 	c.startStore()
+	c.s3 = proxy(c.s3)
 	out, err := exec.Command(binary(t), "token", "new-cluster").Output()
 	if err != nil {
 		t.Fatal(err)
