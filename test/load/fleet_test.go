@@ -86,7 +86,7 @@ func (f *fleet) join(ctx context.Context, token string, i int) (*node, error) {
 	key := ed25519.NewKeyFromSeed(seed[:])
 	public := key.Public().(ed25519.PublicKey)
 	sum := sha256.Sum256(public)
-	n := &node{id: "n-" + hex.EncodeToString(sum[:])[:12], digest: "load", seen: map[uint64]bool{}}
+	n := &node{id: "node_" + hex.EncodeToString(sum[:])[:12], digest: "load", seen: map[uint64]bool{}}
 	name := fmt.Sprintf("load-%d", i)
 	c := f.server.client(token, f.transport)
 	challenge, err := c.Challenge(ctx, n.id)
