@@ -45,7 +45,8 @@ services:
       test: [CMD-SHELL, "redis-cli ping | grep -E 'PONG|NOAUTH'"]
 
   minio:
-    image: quay.io/minio/minio:RELEASE.2025-04-22T22-12-26Z
+    # The last image of the free edition, which gets no more security fixes: see docs/object-stores.md.
+    image: quay.io/minio/minio:RELEASE.2025-09-07T16-13-09Z
     command: [server, /data, --address, ":9000", --console-address, ":9001"]
     environment:
       MINIO_CONFIG_ENV_FILE: /secrets/minio.env
@@ -63,7 +64,7 @@ services:
       test: [CMD-SHELL, "curl -fsS http://localhost:9000/minio/health/live || mc ready local"]
 
   ollama:
-    image: docker.io/ollama/ollama:0.24.0
+    image: docker.io/ollama/ollama:0.40.4
     ports:
       - 127.0.0.1:11434:11434
     volumes:

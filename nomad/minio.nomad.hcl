@@ -1,4 +1,5 @@
-# MinIO, the object store of a cluster. Choose its keys first:
+# MinIO as the object store of a cluster. Its free edition gets no more security fixes: see
+# docs/object-stores.md. Choose its keys first:
 #
 #   nomad var put nomad/jobs/minio access_key=tunemesh secret_key=...
 #   nomad job run nomad/minio.nomad.hcl
@@ -16,7 +17,7 @@ variable "driver" {
 
 variable "image" {
   type    = string
-  default = "quay.io/minio/minio:latest"
+  default = "quay.io/minio/minio:RELEASE.2025-09-07T16-13-09Z"
 }
 
 variable "command" {

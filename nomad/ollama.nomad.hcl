@@ -15,7 +15,7 @@ variable "driver" {
 
 variable "image" {
   type    = string
-  default = "docker.io/ollama/ollama:latest"
+  default = "docker.io/ollama/ollama:0.40.4"
 }
 
 variable "command" {
