@@ -56,11 +56,24 @@ security) #     every route against everybody; a rogue node, stage and web page;
     APageOfAnotherSite OnlyTheServersOwnNames ABrowserSignsIn ViewersGetNoLinks JobConfigsShowNoSecrets \
     WorkspacesCannotSee ASessionStaysInItsWorkspace ForgedAccessTokens ATokenNeverExceeds GuessingIsSlowed AnAddressGivesNobody \
     EachUserHasItsOwn JobSubmissionsAndAI WrongTokens OneCaller ADeeplyNested TheAuditLog
+  attack ./controlplane/artifacts AnUploadIDCannot TheEmbeddedStoreRefuses AnUploadLinkCannot ALinkCannotStore
   attack ./controlplane/dispatch AStageOnASilentNode
   attack ./controlplane/state TheAuditLog EveryManipulation ARestoreContinues
   attack ./controlplane/audit ManyRefused
   attack ./nodeagent AStageReachesNothing
   TUNEMESH_E2E=1 attack ./test/e2e ACustomStageCannotRead
+  ;;
+vulnerabilities) # govulncheck, pip-audit and npm audit; fails with "not checked" where a database cannot be reached
+  ./test/vulnerabilities.sh
+  ;;
+stores) #       the tests of the object store against a real MinIO and Garage (needs minio, garage and python3; STORES=garage; RUN=regexp)
+  for store in ${STORES:-minio garage}; do
+    echo "== $store"
+    # Only the embedded store frees disk space at once. MinIO lists the uploads of all buckets for each one.
+    skip='Embedded|Parent|SeparateFiles|PowerCut|FreesItsSpace'
+    if [[ $store == minio ]]; then skip+='|AbandonedUploads'; fi
+    TUNEMESH_TEST_STORE=$store run -timeout 20m -run "${RUN:-.}" -skip "$skip" ./controlplane/artifacts ./test/objects
+  done
   ;;
 race) #         the tests of the trainer with the race detector, which `make test` leaves out there
   run -race -timeout 15m ./trainer/...
@@ -179,7 +192,7 @@ bench-ui) #     a list of 10,000 runs and a curve of 100,000 steps in a real bro
   ;;
 '')
   echo 'Choose a suite: make suite NAME=...'
-  sed -nE 's/^([a-z0-9-]+)\) # +(.*)/\1\t\2/p' "$0" | while IFS=$'\t' read -r name text; do printf '  %-12s %s\n' "$name" "$text"; done
+  sed -nE 's/^([a-z0-9-]+)\) # +(.*)/\1\t\2/p' "$0" | while IFS=$'\t' read -r name text; do printf '  %-16s %s\n' "$name" "$text"; done
   ;;
 *)
   echo "unknown suite $1: \`make suite\` lists them" >&2

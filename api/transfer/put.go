@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"hash"
 	"io"
 	"net/http"
-	"strings"
 	"sync"
 	"time"
 )
@@ -95,7 +93,7 @@ func (c Client) put(ctx context.Context, p Piece, link string) (err error) {
 	if p.Size == 0 {
 		req.Body = http.NoBody
 	}
-	if err := seal(req, p.SHA256); err != nil {
+	if err := Seal(req, p.SHA256); err != nil {
 		return requestError(ctx, http.MethodPut, link, err)
 	}
 	resp, err := c.HTTP.Do(req)
@@ -116,30 +114,6 @@ func (c Client) put(ctx context.Context, p Piece, link string) (err error) {
 	_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, 4<<10)) // so that the connection can be reused
 	if p.Size > 0 && body.differs(p.SHA256) {
 		return ErrChanged
-	}
-	return nil
-}
-
-// Headers that the signature of a sealed URL covers. The store verifies the body with the first
-// and keeps the second as metadata of the object.
-const (
-	headerChecksum = "x-amz-checksum-sha256"
-	headerSHA256   = "x-amz-meta-sha256"
-)
-
-// seal adds the headers that a URL requires.
-func seal(req *http.Request, sum string) error {
-	for name := range strings.SplitSeq(req.URL.Query().Get("X-Amz-SignedHeaders"), ";") {
-		switch name {
-		case headerChecksum:
-			raw, err := hex.DecodeString(sum)
-			if err != nil {
-				return errors.New("invalid SHA-256")
-			}
-			req.Header.Set(name, base64.StdEncoding.EncodeToString(raw))
-		case headerSHA256:
-			req.Header.Set(name, sum)
-		}
 	}
 	return nil
 }

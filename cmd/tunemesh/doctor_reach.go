@@ -14,6 +14,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/client"
+	"github.com/tunemesh/tunemesh/api/transfer"
 )
 
 // Thresholds and time limits of the server checks.
@@ -186,7 +187,7 @@ func viaLink(ctx context.Context, do *http.Client, method, link string, body []b
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, link, bytes.NewReader(body))
-	if err != nil {
+	if err != nil || transfer.Seal(req, "") != nil {
 		return nil, fmt.Errorf("%s: invalid link", method)
 	}
 	resp, err := do.Do(req)

@@ -4,18 +4,30 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/transfer"
 )
 
 // ErrNoUpload is returned when a multipart upload does not exist or no longer exists.
 var ErrNoUpload = errors.New("no such multipart upload")
+
+// checkUploadID returns ErrNoUpload for an ID that could be a path to another folder. Clients send
+// these IDs, and stores that keep objects in folders have deleted whatever such a path names.
+func checkUploadID(id string) error {
+	for segment := range strings.SplitSeq(id, "/") {
+		if strings.Trim(segment, ". ") == "" || strings.ContainsAny(segment, `\%`) {
+			return fmt.Errorf("artifacts: invalid upload ID %.100q: %w", id, ErrNoUpload)
+		}
+	}
+	return nil
+}
 
 // IncompleteError is returned when a multipart upload lacks parts or has wrong ones.
 type IncompleteError struct{ Reason string }
@@ -70,22 +82,15 @@ func (s *Store) stored(ctx context.Context, bucket, key string, size int64, sum 
 
 // PresignPart returns a URL that accepts only the part with this SHA-256.
 func (s *Store) PresignPart(ctx context.Context, bucket, key, id string, part api.UploadPart) (string, error) {
+	if err := checkUploadID(id); err != nil {
+		return "", err
+	}
 	return s.sealPart(ctx, s.signer, bucket, key, id, part)
 }
 
 func (s *Store) sealPart(ctx context.Context, signer *minio.Client, bucket, key, id string, part api.UploadPart) (string, error) {
-	checksum, err := base64Of(part.SHA256)
-	if err != nil {
-		return "", fmt.Errorf("artifacts: presign part %d of %s/%s: %w", part.Number, bucket, key, err)
-	}
 	query := url.Values{"partNumber": {strconv.Itoa(part.Number)}, "uploadId": {id}}
-	h := http.Header{}
-	h.Set(headerChecksum, checksum)
-	u, err := signer.PresignHeader(ctx, http.MethodPut, bucket, key, s.lifetime(ctx), query, h)
-	if err != nil {
-		return "", fmt.Errorf("artifacts: presign part %d of %s/%s: %w", part.Number, bucket, key, err)
-	}
-	return u.String(), nil
+	return presignUpload(ctx, signer, bucket, key, s.lifetime(ctx), query, part.SHA256, transfer.HeaderChecksum)
 }
 
 // CompleteMultipart joins the stored parts into one object of size bytes. It returns an
@@ -159,6 +164,8 @@ func (s *Store) AbortMultipart(ctx context.Context, bucket, key, id string) erro
 		if ids, err = s.uploadsOf(ctx, bucket, key); err != nil {
 			return err
 		}
+	} else if checkUploadID(id) != nil {
+		return nil // as for any other upload that does not exist
 	}
 	for _, id := range ids {
 		if err := core.AbortMultipartUpload(ctx, bucket, key, id); err != nil && !noUpload(err) {
@@ -184,6 +191,9 @@ func (s *Store) parts(ctx context.Context, bucket, key, id string) ([]api.Upload
 }
 
 func (s *Store) listParts(ctx context.Context, bucket, key, id string) ([]minio.ObjectPart, error) {
+	if err := checkUploadID(id); err != nil {
+		return nil, err
+	}
 	core, marker := minio.Core{Client: s.s3}, 0
 	var out []minio.ObjectPart
 	for {

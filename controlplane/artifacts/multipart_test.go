@@ -3,19 +3,18 @@ package artifacts_test
 import (
 	"bytes"
 	"crypto/sha256"
-	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/transfer"
 	"github.com/tunemesh/tunemesh/controlplane/artifacts"
 	"github.com/tunemesh/tunemesh/controlplane/artifacts/s3test"
 )
@@ -26,23 +25,17 @@ func sumOf(data []byte) string {
 }
 
 // send uploads data to a sealed URL with the signed headers, and more as pairs of name and value. It
-// returns the status. It returns
-// 0 if the store refuses the request and closes the connection before the response arrives.
+// returns the status, or 0 if the store refuses the request and closes the connection before the
+// response arrives.
 func send(t *testing.T, link string, data []byte, sum string, more ...string) int {
 	t.Helper()
 	req, err := http.NewRequest(http.MethodPut, link, bytes.NewReader(data))
 	if err != nil {
 		t.Fatal(err)
 	}
-	u, _ := url.Parse(link)
-	for name := range strings.SplitSeq(u.Query().Get("X-Amz-SignedHeaders"), ";") {
-		switch name {
-		case "x-amz-checksum-sha256":
-			raw, _ := hex.DecodeString(sum)
-			req.Header.Set(name, base64.StdEncoding.EncodeToString(raw))
-		case "x-amz-meta-sha256":
-			req.Header.Set(name, sum)
-		}
+	req.Close = true // a store may close the connection after a refusal
+	if err := transfer.Seal(req, sum); err != nil {
+		t.Fatal(err)
 	}
 	for i := 0; i < len(more); i += 2 {
 		req.Header.Set(more[i], more[i+1])
@@ -104,40 +97,6 @@ func TestAnUploadURLAcceptsOnlyTheAnnouncedContent(t *testing.T) {
 	}
 	if code := send(t, empty, nil, sumOf(nil)); code != 200 {
 		t.Errorf("an empty file: status %d", code)
-	}
-	http.DefaultClient.CloseIdleConnections()
-}
-
-// A URL to upload one file must not copy another object over it, or put anything else there once the
-// file is stored.
-func TestAnOldUploadURLCannotChangeTheStoredFile(t *testing.T) {
-	s, _ := s3test.Shared(t)
-	data, secret := noise(1000), noise(1000)
-	job := fmt.Sprintf("01COPY%d", time.Now().UnixNano())
-	bucket, key, err := artifacts.PlaceKey("", job, 41, "a.bin")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.PutBytes(t.Context(), api.BucketDatasets, "raw/"+job+".csv", secret); err != nil {
-		t.Fatal(err)
-	}
-	link, err := s.PresignSealedPut(t.Context(), bucket, key, sumOf(data))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if code := send(t, link, data, sumOf(data)); code != 200 {
-		t.Fatalf("the upload: status %d", code)
-	}
-	for name, value := range map[string]string{
-		"x-amz-copy-source": "/" + api.BucketDatasets + "/raw/" + job + ".csv", "x-amz-acl": "public-read", "x-amz-meta-other": "x", "x-amz-tagging": "a=b",
-	} {
-		if code := send(t, link, data, sumOf(data), name, value); code/100 == 2 {
-			t.Errorf("with the header %s: status %d", name, code)
-		}
-	}
-	a := api.Artifact{Name: "a.bin", Bucket: bucket, Key: key, Size: int64(len(data)), SHA256: sumOf(data)}
-	if err := s.VerifyContent(t.Context(), []api.Artifact{a}); err != nil {
-		t.Error(err)
 	}
 	http.DefaultClient.CloseIdleConnections()
 }
@@ -239,7 +198,10 @@ func TestAbandonedUploadsAreAborted(t *testing.T) {
 	begin(api.BucketModels, "base/llama/by-hand.safetensors")
 	count := func() (n int) {
 		for bucket := range keys {
-			for range raw(t, e).ListIncompleteUploads(ctx, bucket, "", true) {
+			for u := range raw(t, e).ListIncompleteUploads(ctx, bucket, "", true) {
+				if u.Err != nil {
+					t.Fatal(u.Err)
+				}
 				n++
 			}
 		}

@@ -33,7 +33,11 @@ const (
 // Probe returns URLs to write, read and delete one object. It also deletes abandoned probes.
 func (s *Store) Probe(ctx context.Context, id string, now time.Time) (api.StoreProbe, error) {
 	p := api.StoreProbe{ID: id, Bucket: api.BucketArtifacts, Key: ProbePrefix + id, ExpiresAt: now.Add(probeTime).UTC(), MaxBytes: probeBytes, Time: now.UTC()}
-	for method, to := range map[string]*string{http.MethodPut: &p.PutURL, http.MethodGet: &p.GetURL, http.MethodDelete: &p.DeleteURL} {
+	var err error
+	if p.PutURL, err = presignUpload(ctx, s.signer, p.Bucket, p.Key, probeTime, url.Values{}, ""); err != nil {
+		return p, err
+	}
+	for method, to := range map[string]*string{http.MethodGet: &p.GetURL, http.MethodDelete: &p.DeleteURL} {
 		u, err := s.signer.Presign(ctx, method, p.Bucket, p.Key, probeTime, url.Values{})
 		if err != nil {
 			return p, fmt.Errorf("artifacts: presign %s %s/%s: %w", method, p.Bucket, p.Key, err)

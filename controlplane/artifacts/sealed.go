@@ -7,50 +7,43 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"time"
 
 	"github.com/minio/minio-go/v7"
-)
+	"github.com/minio/minio-go/v7/pkg/s3utils"
 
-// Headers that a client must send with a sealed URL. The store checks the content against the
-// first one (Amazon S3 API reference, PutObject and UploadPart). The second is stored as
-// metadata, which Verify reads.
-const (
-	headerChecksum = "x-amz-checksum-sha256"
-	headerSHA256   = "x-amz-meta-sha256"
+	"github.com/tunemesh/tunemesh/api/transfer"
 )
 
 // PresignSealedPut returns a URL for writing content of at most 5 GiB with a known SHA-256 (hex).
 // The signature covers the hash, so the store accepts nothing else. The client must send the
-// headers named in X-Amz-SignedHeaders.
+// headers that transfer.Seal adds.
 func (s *Store) PresignSealedPut(ctx context.Context, bucket, key, sum string) (string, error) {
 	return s.sealPut(ctx, s.signer, bucket, key, sum)
 }
 
 func (s *Store) sealPut(ctx context.Context, signer *minio.Client, bucket, key, sum string) (string, error) {
-	checksum, err := base64Of(sum)
-	if err != nil {
-		return "", fmt.Errorf("artifacts: presign PUT %s/%s: %w", bucket, key, err)
+	return presignUpload(ctx, signer, bucket, key, s.lifetime(ctx), url.Values{}, sum, transfer.HeaderChecksum, transfer.HeaderSHA256)
+}
+
+// presignUpload makes every upload URL. Its signature covers the named headers of package transfer.
+func presignUpload(ctx context.Context, signer *minio.Client, bucket, key string, lifetime time.Duration, query url.Values,
+	sum string, headers ...string) (string, error) {
+	if !s3utils.IsAmazonEndpoint(*signer.EndpointURL()) { // Amazon refuses unsigned headers itself
+		headers = append(headers, transfer.HeaderNoCopy)
 	}
-	h := http.Header{}
-	h.Set(headerChecksum, checksum)
-	h.Set(headerSHA256, sum)
-	u, err := signer.PresignHeader(ctx, http.MethodPut, bucket, key, s.lifetime(ctx), url.Values{}, h)
+	h, err := transfer.SealHeaders(sum, headers...)
+	var u *url.URL
+	if err == nil {
+		u, err = signer.PresignHeader(ctx, http.MethodPut, bucket, key, lifetime, query, h)
+	}
 	if err != nil {
 		return "", fmt.Errorf("artifacts: presign PUT %s/%s: %w", bucket, key, err)
 	}
 	return u.String(), nil
 }
 
-// base64Of converts a SHA-256 from hex to base64, as S3's checksum headers need it.
-func base64Of(sum string) (string, error) {
-	raw, err := hex.DecodeString(sum)
-	if err != nil || len(raw) != 32 {
-		return "", fmt.Errorf("invalid SHA-256 %q: want 64 hex digits", sum)
-	}
-	return base64.StdEncoding.EncodeToString(raw), nil
-}
-
-// hexOf reverses base64Of. It returns "" for anything that is not a SHA-256.
+// hexOf converts a SHA-256 from the base64 of S3's checksums to hex. It returns "" for anything else.
 func hexOf(checksum string) string {
 	raw, err := base64.StdEncoding.DecodeString(checksum)
 	if err != nil || len(raw) != 32 {

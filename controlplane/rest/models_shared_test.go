@@ -3,8 +3,6 @@ package rest_test
 import (
 	"bytes"
 	"context"
-	"encoding/base64"
-	"encoding/hex"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -347,12 +345,9 @@ func putOther(t *testing.T, to api.Artifact, data []byte) (status int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	raw, err := hex.DecodeString(to.SHA256)
-	if err != nil {
+	if err := transfer.Seal(req, to.SHA256); err != nil {
 		t.Fatal(err)
 	}
-	req.Header.Set("X-Amz-Checksum-Sha256", base64.StdEncoding.EncodeToString(raw))
-	req.Header.Set("X-Amz-Meta-Sha256", to.SHA256)
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		t.Fatal(err)

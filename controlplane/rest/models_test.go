@@ -83,7 +83,7 @@ func opening[T string | []byte](files map[string]T) func(name string) (io.ReadCl
 func (m *mesh) storeOther(t *testing.T, announced api.ModelFile, data string) {
 	t.Helper()
 	_, err := m.raw(t).PutObject(t.Context(), api.BucketModels, artifacts.BlobKey(announced.SHA256), strings.NewReader(data), int64(len(data)),
-		minio.PutObjectOptions{UserMetadata: map[string]string{"sha256": announced.SHA256}})
+		minio.PutObjectOptions{DisableContentSha256: true, UserMetadata: map[string]string{"sha256": announced.SHA256}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -133,7 +133,11 @@ func (s *Server) linkParts(ctx context.Context, f multipartFile) (api.Multipart,
 			return m, fault(field+".sha256", "is not a SHA-256 in hex")
 		}
 		var err error
-		if p.URL, err = s.Objects.PresignPart(ctx, f.file.Bucket, f.file.Key, f.uploadID, p); err != nil {
+		p.URL, err = s.Objects.PresignPart(ctx, f.file.Bucket, f.file.Key, f.uploadID, p)
+		if errors.Is(err, artifacts.ErrNoUpload) {
+			return m, fault("upload_id", "is not the ID of an upload")
+		}
+		if err != nil {
 			return m, err
 		}
 		m.Parts = append(m.Parts, p)

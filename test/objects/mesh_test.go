@@ -317,7 +317,7 @@ func (m *mesh) until(what *string, limit time.Duration, holds func() bool) {
 func (m *mesh) raw() *minio.Client {
 	m.t.Helper()
 	c, err := minio.New(m.store.Endpoint, &minio.Options{Creds: credentials.NewStaticV4(m.store.AccessKey, m.store.SecretKey, ""), BucketLookup: minio.BucketLookupPath,
-		Transport: &http.Transport{DisableKeepAlives: true}})
+		Region: artifacts.Region, Transport: &http.Transport{DisableKeepAlives: true}})
 	if err != nil {
 		m.t.Fatal(err)
 	}

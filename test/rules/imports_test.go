@@ -160,6 +160,7 @@ var soleImporters = map[string][]string{
 	"github.com/minio/minio-go/v7":        {"controlplane/artifacts"},
 	"github.com/redis/go-redis/v9":        {"controlplane/events/redis"},
 	"github.com/versity/versitygw":        {"controlplane/artifacts/s3server"},
+	"github.com/gofiber/fiber/v3":         {"controlplane/artifacts/s3server"},
 	"github.com/danielgtaylor/huma/v2":    {"controlplane/rest"},
 	"github.com/NVIDIA/go-nvml":           {"nodeagent/capability"},
 	"github.com/dlclark/regexp2":          {"trainer/lm/tokenizer"},

@@ -4,8 +4,11 @@ package s3test
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"sync"
 	"testing"
 
@@ -38,7 +41,7 @@ func (o *once) start() (e *artifacts.Embedded, err error) {
 	if o.dir, err = os.MkdirTemp("", "s3test-"); err != nil {
 		return nil, err
 	}
-	o.embedded, err = artifacts.StartEmbedded(context.Background(), artifacts.EmbeddedConfig{Dir: o.dir, Command: Command(), Log: slog.New(slog.DiscardHandler)})
+	o.embedded, err = start(o.dir)
 	return o.embedded, err
 }
 
@@ -73,13 +76,23 @@ func Start(t testing.TB) (*artifacts.Store, *artifacts.Embedded) {
 // StartIn is Start in a given folder.
 func StartIn(t testing.TB, dir string) (*artifacts.Store, *artifacts.Embedded) {
 	t.Helper()
-	ctx := context.Background()
-	e, err := artifacts.StartEmbedded(ctx, artifacts.EmbeddedConfig{Dir: dir, Command: Command(), Log: slog.New(slog.DiscardHandler)})
+	e, err := start(dir)
 	if err != nil {
 		t.Fatalf("start embedded store: %v", err)
 	}
 	t.Cleanup(func() { _ = e.Close() })
 	return open(t, e), e
+}
+
+func start(dir string) (*artifacts.Embedded, error) {
+	keys := filepath.Join(dir, "identity.json")
+	if _, err := os.Stat(keys); err != nil && os.Getenv(otherStore) == "garage" { // it accepts only keys of this form
+		text := fmt.Sprintf(`{"access_key": "GK%024x", "secret_key": "%064x"}`, rand.Uint64(), rand.Uint64())
+		if err := os.WriteFile(keys, []byte(text), 0o600); err != nil {
+			return nil, err
+		}
+	}
+	return artifacts.StartEmbedded(context.Background(), artifacts.EmbeddedConfig{Dir: dir, Command: Command(), Log: slog.New(slog.DiscardHandler)})
 }
 
 func open(t testing.TB, e *artifacts.Embedded) *artifacts.Store {
