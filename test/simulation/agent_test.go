@@ -116,7 +116,7 @@ func (a *agent) live(ctx context.Context, l *agentLife) error {
 				Engines: []api.Engine{{Name: "native", Available: true, Devices: []string{"cpu"}}}}
 		},
 		Logger: a.mesh.log.With("agent", a.name),
-	}, c)
+	}, watchedClient{c, a})
 	if err != nil {
 		return err
 	}

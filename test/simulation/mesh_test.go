@@ -22,6 +22,8 @@ type mesh struct {
 	stores  *stores
 	servers []*server
 	agents  []*agent
+	// results names an agent at the moment when it sends the result of an attempt.
+	results chan *agent
 
 	mu     sync.Mutex
 	faults []string          // violations
@@ -31,7 +33,7 @@ type mesh struct {
 // newMesh starts servers and agents. Agents and the event log write real files, so the folder
 // should be in memory if possible.
 func newMesh(p plan, broken plant, dir string, log *slog.Logger) (*mesh, error) {
-	m := &mesh{plan: p, plant: broken, dir: dir, log: log, net: newNetwork(p.seed), hashes: map[uint64]string{}}
+	m := &mesh{plan: p, plant: broken, dir: dir, log: log, net: newNetwork(p.seed), results: make(chan *agent), hashes: map[uint64]string{}}
 	var err error
 	if m.stores, err = newStores(m.net, dir+"/events"); err != nil {
 		return nil, err

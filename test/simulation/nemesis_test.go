@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"testing/synctest"
 	"time"
 
@@ -15,8 +16,18 @@ import (
 type nemesis struct {
 	mesh  *mesh
 	begin time.Time
-	// done counts the faults by kind.
-	done map[string]int
+	// waiting tracks the faults that wait for their moment. They give up when over is closed.
+	waiting sync.WaitGroup
+	over    chan struct{}
+
+	mu   sync.Mutex
+	done map[string]int // the faults that hit something, by kind
+}
+
+func (x *nemesis) count(f fault) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.done[f.kind]++
 }
 
 // injectFaults injects the planned faults and returns when all are repaired.
@@ -37,11 +48,13 @@ func (x *nemesis) injectFaults() {
 		// Wait until nothing happens at this instant, so that folders can be copied.
 		synctest.Wait()
 		f := x.mesh.plan.faults[s.fault]
-		if !s.undo {
+		if !s.undo && f.kind == lateResult {
+			x.waiting.Go(func() { x.cutNextResult(f) })
+		} else if !s.undo {
 			undo[s.fault] = x.do(f)
 			x.mesh.log.Info("FAULT", "what", f.String(), "hit", undo[s.fault] != nil)
 			if undo[s.fault] != nil {
-				x.done[f.kind]++
+				x.count(f)
 			}
 		} else if undo[s.fault] != nil {
 			x.mesh.log.Info("UNDO", "what", f.String())
@@ -49,6 +62,8 @@ func (x *nemesis) injectFaults() {
 			x.mesh.compare()
 		}
 	}
+	close(x.over)
+	x.waiting.Wait()
 	x.heal()
 }
 

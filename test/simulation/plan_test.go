@@ -41,8 +41,8 @@ type fault struct {
 	at    time.Duration // from the start
 	holds time.Duration
 	kind  string
-	// target and other are the numbers of servers or agents. Who "the leader" is depends on the
-	// moment.
+	// target and other are the numbers of servers or agents. Who "the leader" is, or whose result
+	// is late, depends on the moment.
 	target, other int
 	amount        float64
 }
@@ -78,6 +78,7 @@ const (
 	muteAgent     = "what an agent says reaches nobody"
 	deafAgent     = "an agent hears nobody"
 	cutAgentStore = "an agent is cut off from the stores"
+	lateResult    = "an agent is cut off while its result is on the way"
 )
 
 // weighted is a kind of fault with its relative frequency and its maximum duration in seconds.
@@ -98,6 +99,7 @@ var netFaults = []weighted{
 
 var agentFaults = []weighted{
 	{killAgent, 12, 10}, {rebootAgent, 4, 30}, {cutAgent, 6, 60}, {zombieAgent, 3, 0}, {muteAgent, 4, 60}, {deafAgent, 4, 60}, {cutAgentStore, 3, 30},
+	{lateResult, 4, 0},
 }
 
 // newPlan creates a plan from the seed alone.
@@ -151,8 +153,11 @@ func (p *plan) pick(r *rand.Rand, from []weighted, targets int) fault {
 		// Most faults are short, some take as long as possible.
 		share := r.Float64()
 		f.holds = time.Duration(share * share * k.most * float64(time.Second))
-		if k.kind == zombieAgent {
+		switch k.kind {
+		case zombieAgent:
 			f.holds = 150*time.Second + time.Duration(r.Int64N(int64(30*time.Second)))
+		case lateResult:
+			f.holds = pastLease(r)
 		}
 		return f
 	}

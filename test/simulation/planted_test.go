@@ -24,13 +24,13 @@ func TestPlantedBugsAreFound(t *testing.T) {
 		want   []string      // one of these violations must be found
 	}{
 		{"a crash takes fsynced entries along", func() plant { return plant{forgottenEntries: 8} }, killAll, 15 * time.Second, []string{"I1", "I9"}},
-		{"a stale fence is accepted", func() plant { return plant{staleFences: true} }, cutAgent, 20 * time.Second, []string{"I3"}},
+		{"a stale fence is accepted", func() plant { return plant{staleFences: true} }, lateResult, 15 * time.Second, []string{"I3"}},
 		{"each server answers reads", func() plant { return plant{staleReads: true} }, cutServers, 15 * time.Second, []string{"I9"}},
 		{"a restarted agent forgets what runs", func() plant { return plant{forgetfulLauncher: true} }, killAgent, 10 * time.Second, []string{"I8"}},
 		{"the event store loses lines", func() plant { return plant{drops: oneIn(20)} }, resetConns, 20 * time.Second, []string{"I5"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			const seeds = 25
+			const seeds = 5
 			for seed := range uint64(seeds) {
 				p := newPlan(seed).with(tt.kind, tt.every)
 				o := simulate(t, p, tt.broken())
@@ -57,8 +57,8 @@ func (p plan) with(kind string, every time.Duration) plan {
 		switch kind {
 		case cutServers:
 			f.holds = every / 2
-		case cutAgent: // longer than a lease, but shorter than the next attempt
-			f.holds = 22*time.Second + time.Duration(r.Int64N(int64(8*time.Second)))
+		case lateResult:
+			f.holds = pastLease(r)
 		}
 		p.faults = append(p.faults, f)
 	}

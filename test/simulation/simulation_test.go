@@ -93,7 +93,7 @@ func inBubble(t *testing.T, p plan, broken plant, dir string, log *slog.Logger) 
 	if err := c.begin(); err != nil {
 		m.fail("%v", err)
 	} else {
-		x := &nemesis{mesh: m, begin: time.Now(), done: map[string]int{}}
+		x := &nemesis{mesh: m, begin: time.Now(), over: make(chan struct{}), done: map[string]int{}}
 		x.injectFaults()
 		o.faults = x.done
 		c.awaitJobs(endLimit)
