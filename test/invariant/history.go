@@ -228,6 +228,18 @@ func (h *History) Size() (ops, unknown int) {
 	return len(h.ops), h.unknown
 }
 
+// Answered returns how many operations of a kind have a known outcome.
+func (h *History) Answered(kind string) (n int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, o := range h.ops {
+		if o.Input.(Input).Kind == kind && !o.Output.(Output).Unknown {
+			n++
+		}
+	}
+	return n
+}
+
 // Check returns the keys whose history is not linearizable.
 func (h *History) Check(limit time.Duration) []string {
 	h.mu.Lock()

@@ -42,17 +42,23 @@ func newAgent(m *mesh, number int) (*agent, error) {
 	name := fmt.Sprintf("a%d", number)
 	a := &agent{mesh: m, name: name, host: m.net.host(name, fmt.Sprintf("10.0.2.%d", number))}
 	a.machine = &machine{name: name, rand: m.shared(name), dir: filepath.Join(m.dir, name), table: map[string]*trainer{}, forgets: m.plant.forgetfulLauncher}
-	seed := sha256.Sum256(fmt.Appendf(nil, "%d %s", m.plan.seed, name))
-	key := pem.EncodeToMemory(&pem.Block{Type: "TUNEMESH NODE KEY", Bytes: seed[:]})
-	if err := os.MkdirAll(a.machine.dir, 0o750); err != nil {
-		return nil, err
-	}
-	if err := os.WriteFile(filepath.Join(a.machine.dir, "node.key"), key, 0o600); err != nil {
-		return nil, err
-	}
-	id, err := nodeagent.LoadIdentity(a.machine.dir)
+	id, err := m.newIdentity(a.machine.dir, name)
 	a.id = id.NodeID
 	return a, err
+}
+
+// newIdentity writes a node's key, which follows from the seed and the name, and loads it as an
+// agent does.
+func (m *mesh) newIdentity(dir, name string) (nodeagent.Identity, error) {
+	seed := sha256.Sum256(fmt.Appendf(nil, "%d %s", m.plan.seed, name))
+	key := pem.EncodeToMemory(&pem.Block{Type: "TUNEMESH NODE KEY", Bytes: seed[:]})
+	if err := os.MkdirAll(dir, 0o750); err != nil {
+		return nodeagent.Identity{}, err
+	}
+	if err := os.WriteFile(filepath.Join(dir, "node.key"), key, 0o600); err != nil {
+		return nodeagent.Identity{}, err
+	}
+	return nodeagent.LoadIdentity(dir)
 }
 
 // start starts the agent on the folder that its predecessor left.

@@ -2,11 +2,10 @@ package simulation
 
 import (
 	"context"
-	"crypto/ed25519"
-	"crypto/sha256"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -35,6 +34,7 @@ type clients struct {
 	jobs     []*job
 	datasets []string
 	readers  map[string][2]*invariant.Reader
+	ghosts   map[string]nodeagent.Identity // by name
 }
 
 // job is a submitted job.
@@ -50,7 +50,7 @@ type job struct {
 const askLimit = 6 * time.Second
 
 func newClients(m *mesh) *clients {
-	c := &clients{mesh: m, history: invariant.NewHistory(), readers: map[string][2]*invariant.Reader{}}
+	c := &clients{mesh: m, history: invariant.NewHistory(), readers: map[string][2]*invariant.Reader{}, ghosts: map[string]nodeagent.Identity{}}
 	c.process = m.net.host("client", "10.0.3.1").boot()
 	c.web = &http.Client{Transport: &http.Transport{DialContext: c.process.dial, MaxIdleConnsPerHost: 16, IdleConnTimeout: 20 * time.Second}}
 	c.token, _ = tokenOf(api.RoleAdmin)
@@ -213,10 +213,17 @@ func (c *clients) work(ctx context.Context, number int, r *rand.Rand) {
 
 // ghostKey returns the key of a node that no agent runs. Its drain flag serves as a register.
 func (c *clients) ghostKey(name string) nodeagent.Identity {
-	seed := sha256.Sum256(fmt.Appendf(nil, "%d %s", c.mesh.plan.seed, name))
-	key := ed25519.NewKeyFromSeed(seed[:])
-	sum := sha256.Sum256(key.Public().(ed25519.PublicKey))
-	return nodeagent.Identity{Private: key, NodeID: fmt.Sprintf("n-%x", sum[:6])}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	id, ok := c.ghosts[name]
+	if !ok {
+		var err error
+		if id, err = c.mesh.newIdentity(filepath.Join(c.mesh.dir, name), name); err != nil {
+			c.mesh.fail("the simulation cannot create the key of %s: %v", name, err)
+		}
+		c.ghosts[name] = id
+	}
+	return id
 }
 
 func (c *clients) write(number int, name string, v bool, server string) {

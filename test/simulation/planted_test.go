@@ -12,6 +12,10 @@ import (
 
 // The checks must be able to fail. Each of these meshes has a planted bug, and a few seeds of a
 // suitable fault must find it. The same plans must find nothing without the bug.
+//
+// A seed does not decide the order of goroutines, so one chance per seed would be a matter of luck.
+// Each plan gives its bug several, and the first seed almost always finds it. If more are needed,
+// the faults or the clients have stopped reaching the bug: repair them instead of adding seeds.
 func TestPlantedBugsAreFound(t *testing.T) {
 	if os.Getenv("TUNEMESH_SIMULATION_SEEDS") == "" {
 		t.Skip("takes a minute: run make suite NAME=simulation")

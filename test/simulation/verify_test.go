@@ -30,8 +30,8 @@ func (c *clients) awaitJobs(limit time.Duration) {
 			d, err := c.get(2000, j, c.mesh.servers[i%len(c.mesh.servers)].url())
 			var p *api.Problem
 			switch {
-			case errors.As(err, &p) && p.Status == http.StatusNotFound && !j.acked:
-				j.done = true // the job was never created; the history says whether that is allowed
+			case errors.As(err, &p) && p.Status == http.StatusNotFound:
+				j.done = true // never created, or lost; the history says whether that is allowed
 			case err != nil:
 				open = append(open, fmt.Sprintf("%s: %v", j.id, err))
 			case d.State.Terminal():
@@ -104,7 +104,20 @@ func (c *clients) verify(sum *outcome) {
 	for _, f := range c.history.Check(20 * time.Second) {
 		m.fail("I9: %s", f)
 	}
+	if len(m.plan.faults) == 0 {
+		c.checkWorkload()
+	}
 	sum.operations, sum.unknown = c.history.Size()
+}
+
+// checkWorkload checks that the clients still do their work. A history without reads or writes
+// would pass every other check.
+func (c *clients) checkWorkload() {
+	for _, kind := range []string{invariant.Create, invariant.Get, invariant.Write, invariant.Read, invariant.Publish} {
+		if c.history.Answered(kind) == 0 {
+			c.mesh.fail("no %s succeeded although nothing was broken: check that the requests in clients_test.go still match the API", kind)
+		}
+	}
 }
 
 // checkEnd checks that a job ended as it should.
