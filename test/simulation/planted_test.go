@@ -56,11 +56,13 @@ func (p plan) with(kind string, every time.Duration) plan {
 	r := rand.New(rand.NewPCG(p.seed, 2))
 	p.faults = nil
 	for at := every; at+every < p.length; at += every {
-		f := fault{at: at, kind: kind, target: r.IntN(min(p.servers, p.agents)), holds: time.Second}
+		f := fault{at: at, kind: kind, target: r.IntN(p.servers), holds: time.Second}
 		f.other = (f.target + 1) % p.servers
 		switch kind {
 		case cutServers:
 			f.holds = every / 2
+		case killAgent: // each in turn, because all stages may run on one of them
+			f.target = len(p.faults) % p.agents
 		case lateResult:
 			f.holds = pastLease(r)
 		}
