@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -18,6 +19,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/consensus"
 	"github.com/tunemesh/tunemesh/controlplane/state"
+	"github.com/tunemesh/tunemesh/test/memnet"
 )
 
 // If childDir is set, the test binary runs as a server that the test then kills.
@@ -31,12 +33,14 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// server opens a server and closes it at the end of the test.
+// server opens a server and closes it at the end of the test. A test with several voters must run on
+// simulated time: on real time, a leader steps down whenever the machine stalls for half of HeartbeatTimeout.
 func server(t *testing.T, id, dir string, change ...func(c *consensus.Config)) *consensus.Node {
 	t.Helper()
-	c := consensus.Config{ID: id, Dir: dir, Bind: "127.0.0.1:0", HTTPAddress: "http://" + id,
-		HeartbeatTimeout: 100 * time.Millisecond, ApplyTimeout: 5 * time.Second,
-		Fatal: func(err error) { t.Errorf("server %s: %v", id, err) }}
+	l := memnet.Listen()
+	c := consensus.Config{ID: id, Dir: dir, Layer: l, Advertise: l.Addr().String(), HTTPAddress: "http://" + id,
+		HeartbeatTimeout: 100 * time.Millisecond,
+		Fatal:            func(err error) { t.Errorf("server %s: %v", id, err) }}
 	for _, f := range change {
 		f(&c)
 	}
@@ -250,162 +254,172 @@ func TestAFullDiskRefusesWritesButNotReads(t *testing.T) {
 // threeServers starts a cluster of three servers.
 func threeServers(t *testing.T) (leader *consensus.Node, others []*consensus.Node) {
 	t.Helper()
-	// A long timeout avoids elections on a busy machine with the race detector.
-	slow := func(c *consensus.Config) { c.HeartbeatTimeout = 1500 * time.Millisecond }
-	t.Parallel()
-	leader = server(t, "s1", t.TempDir(), bootstraps, slow)
+	leader = server(t, "s1", t.TempDir(), bootstraps)
 	waitToLead(t, leader)
 	for _, id := range []string{"s2", "s3"} {
-		n := server(t, id, t.TempDir(), slow)
+		n := server(t, id, t.TempDir())
 		err := leader.AddVoter(context.Background(), state.Server{ID: id, RaftAddress: n.RaftAddress(), HTTPAddress: "http://" + id})
 		if err != nil {
 			t.Fatal(err)
 		}
 		others = append(others, n)
 	}
+	// AddVoter waits only for a quorum, and a server does not vote for one that it has not heard of.
+	for _, n := range others {
+		if err := n.WaitIndex(t.Context(), leader.Committed()); err != nil {
+			t.Fatal(err)
+		}
+	}
 	return leader, others
 }
 
 func TestThreeServersSurviveTheLossOfTheirLeader(t *testing.T) {
-	leader, others := threeServers(t)
-	var last uint64
-	for i := range 50 {
-		last = apply(t, leader, dataset(i)).Index
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-	defer cancel()
-	for _, n := range others {
-		// WaitIndex makes own writes visible on any server.
-		if err := n.WaitIndex(ctx, last); err != nil {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		leader, others := threeServers(t)
+		var last uint64
+		for i := range 50 {
+			last = apply(t, leader, dataset(i)).Index
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+		defer cancel()
+		for _, n := range others {
+			// WaitIndex makes own writes visible on any server.
+			if err := n.WaitIndex(ctx, last); err != nil {
+				t.Fatal(err)
+			}
+			if n.Store().Hash() != leader.Store().Hash() {
+				t.Fatalf("%s has a different state at the same index", n.ID())
+			}
+			if url, ok := n.LeaderHTTP(); !ok || url != "http://s1" {
+				t.Fatalf("%s says the leader is %q", n.ID(), url)
+			}
+			// A follower refuses consistent reads and writes.
+			var notLeader *consensus.NotLeaderError
+			if err := n.ConsistentRead(ctx); !errors.As(err, &notLeader) || notLeader.LeaderHTTP != "http://s1" {
+				t.Fatalf("read on a follower: %v", err)
+			}
+			if _, err := n.Apply(ctx, dataset(1)); !errors.Is(err, consensus.ErrNotLeader) {
+				t.Fatalf("write on a follower: %v", err)
+			}
+		}
+		if s := leader.Stats(); s.Voters != 3 || !s.Ready || s.LeaderID != "s1" {
+			t.Fatalf("%+v", s)
+		}
+
+		if err := leader.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if n.Store().Hash() != leader.Store().Hash() {
-			t.Fatalf("%s has a different state at the same index", n.ID())
+		var next, follower *consensus.Node
+		select {
+		case <-others[0].LeadershipChanges():
+			next, follower = others[0], others[1]
+		case <-others[1].LeadershipChanges():
+			next, follower = others[1], others[0]
+		case <-ctx.Done():
+			t.Fatal("no new leader")
 		}
-		if url, ok := n.LeaderHTTP(); !ok || url != "http://s1" {
-			t.Fatalf("%s says the leader is %q", n.ID(), url)
+		if err := next.ConsistentRead(ctx); err != nil {
+			t.Fatal(err)
 		}
-		// A follower refuses consistent reads and writes.
-		var notLeader *consensus.NotLeaderError
-		if err := n.ConsistentRead(ctx); !errors.As(err, &notLeader) || notLeader.LeaderHTTP != "http://s1" {
-			t.Fatalf("read on a follower: %v", err)
+		if got := len(next.Store().Datasets()); got != 50 {
+			t.Fatalf("%d datasets, want the 50 acknowledged ones", got)
 		}
-		if _, err := n.Apply(ctx, dataset(1)); !errors.Is(err, consensus.ErrNotLeader) {
-			t.Fatalf("write on a follower: %v", err)
+		last = apply(t, next, dataset(50)).Index
+		if err := follower.WaitIndex(ctx, last); err != nil {
+			t.Fatal(err)
 		}
-	}
-	if s := leader.Stats(); s.Voters != 3 || !s.Ready || s.LeaderID != "s1" {
-		t.Fatalf("%+v", s)
-	}
+		if url, _ := follower.LeaderHTTP(); url != "http://"+next.ID() {
+			t.Fatalf("the follower says the leader is %q, want %s", url, next.ID())
+		}
 
-	if err := leader.Close(); err != nil {
-		t.Fatal(err)
-	}
-	killed := time.Now()
-	var next, follower *consensus.Node
-	select {
-	case <-others[0].LeadershipChanges():
-		next, follower = others[0], others[1]
-	case <-others[1].LeadershipChanges():
-		next, follower = others[1], others[0]
-	case <-ctx.Done():
-		t.Fatal("no new leader")
-	}
-	if err := next.ConsistentRead(ctx); err != nil {
-		t.Fatal(err)
-	}
-	if got := len(next.Store().Datasets()); got != 50 {
-		t.Fatalf("%d datasets, want the 50 acknowledged ones", got)
-	}
-	last = apply(t, next, dataset(50)).Index
-	t.Logf("first write accepted %s after the leader closed", time.Since(killed).Round(time.Millisecond))
-	if err := follower.WaitIndex(ctx, last); err != nil {
-		t.Fatal(err)
-	}
-	if url, _ := follower.LeaderHTTP(); url != "http://"+next.ID() {
-		t.Fatalf("the follower says the leader is %q, want %s", url, next.ID())
-	}
-
-	// The last of three servers acknowledges nothing and stops leading.
-	if err := follower.Close(); err != nil {
-		t.Fatal(err)
-	}
-	_, err := next.Apply(ctx, dataset(51))
-	if !errors.Is(err, consensus.ErrUnknownOutcome) && !errors.Is(err, consensus.ErrNotLeader) {
-		t.Fatalf("write without a quorum: %v", err)
-	}
-	select {
-	case now := <-next.LeadershipChanges():
-		if now {
-			t.Fatal("got a second start without a stop")
+		// The last of three servers acknowledges nothing and stops leading.
+		if err := follower.Close(); err != nil {
+			t.Fatal(err)
 		}
-	case <-ctx.Done():
-		t.Fatal("the leader did not step down without a quorum")
-	}
-	if err := next.ConsistentRead(ctx); !errors.Is(err, consensus.ErrNotLeader) {
-		t.Fatalf("read without a quorum: %v", err)
-	}
+		_, err := next.Apply(ctx, dataset(51))
+		if !errors.Is(err, consensus.ErrUnknownOutcome) && !errors.Is(err, consensus.ErrNotLeader) {
+			t.Fatalf("write without a quorum: %v", err)
+		}
+		select {
+		case now := <-next.LeadershipChanges():
+			if now {
+				t.Fatal("got a second start without a stop")
+			}
+		case <-ctx.Done():
+			t.Fatal("the leader did not step down without a quorum")
+		}
+		if err := next.ConsistentRead(ctx); !errors.Is(err, consensus.ErrNotLeader) {
+			t.Fatalf("read without a quorum: %v", err)
+		}
+	})
 }
 
 func TestAServerCanBeRemoved(t *testing.T) {
-	leader, others := threeServers(t)
-	if err := leader.RemoveServer(context.Background(), "s3"); err != nil {
-		t.Fatal(err)
-	}
-	if s := leader.Stats(); s.Voters != 2 {
-		t.Fatalf("%+v", s)
-	}
-	if list := leader.Store().Servers(); len(list) != 2 {
-		t.Fatalf("servers %+v", list)
-	}
-	if err := others[0].RemoveServer(context.Background(), "s1"); !errors.Is(err, consensus.ErrNotLeader) {
-		t.Fatal(err)
-	}
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		leader, others := threeServers(t)
+		if err := leader.RemoveServer(context.Background(), "s3"); err != nil {
+			t.Fatal(err)
+		}
+		if s := leader.Stats(); s.Voters != 2 {
+			t.Fatalf("%+v", s)
+		}
+		if list := leader.Store().Servers(); len(list) != 2 {
+			t.Fatalf("servers %+v", list)
+		}
+		if err := others[0].RemoveServer(context.Background(), "s1"); !errors.Is(err, consensus.ErrNotLeader) {
+			t.Fatal(err)
+		}
+	})
 }
 
 func TestWhileLeadingRunsOnlyOnTheLeader(t *testing.T) {
-	leader, others := threeServers(t)
-	started, ended := make(chan string, 10), make(chan string, 10)
-	ctx, cancel := context.WithCancel(context.Background())
-	var done sync.WaitGroup
-	for _, n := range others {
-		done.Go(func() {
-			n.WhileLeading(ctx, func(term context.Context) {
-				started <- n.ID()
-				<-term.Done()
-				ended <- n.ID()
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		leader, others := threeServers(t)
+		started, ended := make(chan string, 10), make(chan string, 10)
+		ctx, cancel := context.WithCancel(context.Background())
+		var done sync.WaitGroup
+		for _, n := range others {
+			done.Go(func() {
+				n.WhileLeading(ctx, func(term context.Context) {
+					started <- n.ID()
+					<-term.Done()
+					ended <- n.ID()
+				})
 			})
-		})
-	}
-	if err := leader.Close(); err != nil {
-		t.Fatal(err)
-	}
-	var first string
-	select {
-	case first = <-started:
-	case <-time.After(20 * time.Second):
-		t.Fatal("no new leader")
-	}
-	for _, n := range others {
-		if n.ID() != first { // now the leader has no quorum
-			if err := n.Close(); err != nil {
-				t.Fatal(err)
+		}
+		if err := leader.Close(); err != nil {
+			t.Fatal(err)
+		}
+		var first string
+		select {
+		case first = <-started:
+		case <-time.After(20 * time.Second):
+			t.Fatal("no new leader")
+		}
+		for _, n := range others {
+			if n.ID() != first { // now the leader has no quorum
+				if err := n.Close(); err != nil {
+					t.Fatal(err)
+				}
 			}
 		}
-	}
-	select {
-	case who := <-ended:
-		if who != first {
-			t.Fatalf("%s stopped, but %s was the leader", who, first)
+		select {
+		case who := <-ended:
+			if who != first {
+				t.Fatalf("%s stopped, but %s was the leader", who, first)
+			}
+		case <-time.After(20 * time.Second):
+			t.Fatal("the leader did not stop without a quorum")
 		}
-	case <-time.After(20 * time.Second):
-		t.Fatal("the leader did not stop without a quorum")
-	}
-	cancel()
-	done.Wait()
-	if len(started) != len(ended) {
-		t.Fatalf("%d calls started, %d ended", len(started), len(ended))
-	}
+		cancel()
+		done.Wait()
+		if len(started) != len(ended) {
+			t.Fatalf("%d calls started, %d ended", len(started), len(ended))
+		}
+	})
 }
 
 func TestAnUnspecifiedAddressIsNotAdvertised(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -142,38 +143,40 @@ func FuzzDecodeEntry(f *testing.F) {
 
 func TestAHangingDiskStopsTheServer(t *testing.T) {
 	t.Parallel()
-	s, err := openBolt(filepath.Join(t.TempDir(), "raft.db"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = s.Close() }()
-	ended := make(chan error, 1)
-	w := &watchdog{Log: s, limit: time.Second, fatal: func(err error) { ended <- err }}
-	if err := errors.Join(w.StoreLog(&raft.Log{Index: 1}), w.Set([]byte("a"), nil), w.SetUint64([]byte("b"), 1)); err != nil {
-		t.Fatal(err)
-	}
-	time.Sleep(1200 * time.Millisecond)
-	select {
-	case err := <-ended:
-		t.Fatalf("a fast write stopped the server: %v", err)
-	default:
-	}
-	release := make(chan struct{})
-	w.beforeWrite = func() { <-release }
-	written := make(chan error, 1)
-	go func() { written <- w.StoreLog(&raft.Log{Index: 2}) }()
-	select {
-	case err := <-ended:
-		if !errors.Is(err, ErrStalled) || !strings.Contains(err.Error(), "check the disk") {
+	synctest.Test(t, func(t *testing.T) {
+		s, err := openBolt(filepath.Join(t.TempDir(), "raft.db"))
+		if err != nil {
 			t.Fatal(err)
 		}
-	case <-time.After(10 * time.Second):
-		t.Fatal("a hanging write did not stop the server")
-	}
-	close(release)
-	if err := <-written; err != nil {
-		t.Fatal(err)
-	}
+		defer func() { _ = s.Close() }()
+		ended := make(chan error, 1)
+		w := &watchdog{Log: s, limit: time.Second, fatal: func(err error) { ended <- err }}
+		if err := errors.Join(w.StoreLog(&raft.Log{Index: 1}), w.Set([]byte("a"), nil), w.SetUint64([]byte("b"), 1)); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(1200 * time.Millisecond)
+		select {
+		case err := <-ended:
+			t.Fatalf("a fast write stopped the server: %v", err)
+		default:
+		}
+		release := make(chan struct{})
+		w.beforeWrite = func() { <-release }
+		written := make(chan error, 1)
+		go func() { written <- w.StoreLog(&raft.Log{Index: 2}) }()
+		select {
+		case err := <-ended:
+			if !errors.Is(err, ErrStalled) || !strings.Contains(err.Error(), "check the disk") {
+				t.Fatal(err)
+			}
+		case <-time.After(10 * time.Second):
+			t.Fatal("a hanging write did not stop the server")
+		}
+		close(release)
+		if err := <-written; err != nil {
+			t.Fatal(err)
+		}
+	})
 }
 
 func TestASlowReceiverNeverMissesTheLossOfLeadership(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/tunemesh/tunemesh/controlplane/consensus"
@@ -30,7 +31,6 @@ func survivor(t *testing.T) (dir, hash string, last uint64) {
 	dir = t.TempDir()
 	config := func(c *consensus.Config) {
 		c.SnapshotThreshold, c.SnapshotInterval = 50, 20*time.Millisecond
-		c.HeartbeatTimeout = 1500 * time.Millisecond // avoids elections on a busy machine
 	}
 	kept := server(t, "s1", dir, bootstraps, config)
 	waitToLead(t, kept)
@@ -44,6 +44,12 @@ func survivor(t *testing.T) (dir, hash string, last uint64) {
 	}
 	for i := range 120 {
 		last = apply(t, kept, dataset(i)).Index
+		if i == 80 {
+			time.Sleep(time.Second) // the servers take a snapshot
+		}
+	}
+	if found, err := os.ReadDir(filepath.Join(dir, "snapshots")); len(found) != 1 {
+		t.Fatalf("%d snapshots, want 1 (%v)", len(found), err)
 	}
 	hash = kept.Store().Hash()
 	for _, n := range append(peers, kept) {
@@ -58,94 +64,100 @@ func survivor(t *testing.T) (dir, hash string, last uint64) {
 // keeps its state, never reuses an index, and accepts new servers.
 func TestAServerRecoversFromALostQuorum(t *testing.T) {
 	t.Parallel()
-	dir, hash, last := survivor(t)
+	synctest.Test(t, func(t *testing.T) {
+		dir, hash, last := survivor(t)
 
-	r := openOffline(t, dir, "s1")
-	if r.Last < last || r.Term == 0 || len(r.Members) != 3 || r.State.Hash() != hash {
-		t.Fatalf("found term %d, index %d, want at least %d; members %v", r.Term, r.Last, last, r.Members)
-	}
-	if _, err := consensus.HasState(dir); err == nil || !strings.Contains(err.Error(), "in use") {
-		t.Errorf("the directory is not locked: %v", err)
-	}
-	if err := r.Recover(); err != nil {
-		t.Fatal(err)
-	}
-	if err := r.Close(); err != nil {
-		t.Fatal(err)
-	}
+		r := openOffline(t, dir, "s1")
+		if r.Last < last || r.Term == 0 || len(r.Members) != 3 || r.State.Hash() != hash {
+			t.Fatalf("found term %d, index %d, want at least %d; members %v", r.Term, r.Last, last, r.Members)
+		}
+		if _, err := consensus.HasState(dir); err == nil || !strings.Contains(err.Error(), "in use") {
+			t.Errorf("the directory is not locked: %v", err)
+		}
+		if err := r.Recover(); err != nil {
+			t.Fatal(err)
+		}
+		if err := r.Close(); err != nil {
+			t.Fatal(err)
+		}
 
-	n := server(t, "s1", dir)
-	waitToLead(t, n)
-	if got := len(n.Store().Datasets()); got != 120 {
-		t.Errorf("%d datasets, want 120", got)
-	}
-	if m := n.Members(); len(m) != 1 || !m[0].Voter {
-		t.Errorf("members are %v", m)
-	}
-	if next := apply(t, n, dataset(1000)).Index; next < last+1<<32 {
-		t.Errorf("the next entry has index %d, which the lost servers may have used after %d", next, last)
-	}
-	joined := server(t, "s4", t.TempDir())
-	if err := n.AddVoter(context.Background(), state.Server{ID: "s4", RaftAddress: joined.RaftAddress(), HTTPAddress: "http://s4"}); err != nil {
-		t.Fatal(err)
-	}
-	at := apply(t, n, dataset(1001)).Index
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-	defer cancel()
-	if err := joined.WaitIndex(ctx, at); err != nil {
-		t.Fatal(err)
-	}
-	if joined.Store().Hash() != n.Store().Hash() {
-		t.Error("the new server has a different state")
-	}
+		n := server(t, "s1", dir)
+		waitToLead(t, n)
+		if got := len(n.Store().Datasets()); got != 120 {
+			t.Errorf("%d datasets, want 120", got)
+		}
+		if m := n.Members(); len(m) != 1 || !m[0].Voter {
+			t.Errorf("members are %v", m)
+		}
+		if next := apply(t, n, dataset(1000)).Index; next < last+1<<32 {
+			t.Errorf("the next entry has index %d, which the lost servers may have used after %d", next, last)
+		}
+		joined := server(t, "s4", t.TempDir())
+		if err := n.AddVoter(context.Background(), state.Server{ID: "s4", RaftAddress: joined.RaftAddress(), HTTPAddress: "http://s4"}); err != nil {
+			t.Fatal(err)
+		}
+		at := apply(t, n, dataset(1001)).Index
+		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+		defer cancel()
+		if err := joined.WaitIndex(ctx, at); err != nil {
+			t.Fatal(err)
+		}
+		if joined.Store().Hash() != n.Store().Hash() {
+			t.Error("the new server has a different state")
+		}
+	})
 }
 
 // The machine crashes after the new snapshot was written and before the old log was deleted.
 func TestARecoverySurvivesACrash(t *testing.T) {
 	t.Parallel()
-	dir, _, last := survivor(t)
-	log := filepath.Join(dir, "raft.db")
-	old, err := os.ReadFile(log)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := openOffline(t, dir, "s1")
-	if err := r.Recover(); err != nil {
-		t.Fatal(err)
-	}
-	if err := r.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(log, old, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	n := server(t, "s1", dir)
-	waitToLead(t, n)
-	if next := apply(t, n, dataset(1000)).Index; next < last+1<<32 || len(n.Store().Datasets()) != 121 || len(n.Members()) != 1 {
-		t.Errorf("index %d, %d datasets, members %v", next, len(n.Store().Datasets()), n.Members())
-	}
-	// A restart keeps what was written since.
-	if err := n.Close(); err != nil {
-		t.Fatal(err)
-	}
-	n = server(t, "s1", dir)
-	waitToLead(t, n)
-	if len(n.Store().Datasets()) != 121 {
-		t.Errorf("%d datasets after a restart", len(n.Store().Datasets()))
-	}
+	synctest.Test(t, func(t *testing.T) {
+		dir, _, last := survivor(t)
+		log := filepath.Join(dir, "raft.db")
+		old, err := os.ReadFile(log)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := openOffline(t, dir, "s1")
+		if err := r.Recover(); err != nil {
+			t.Fatal(err)
+		}
+		if err := r.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(log, old, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		n := server(t, "s1", dir)
+		waitToLead(t, n)
+		if next := apply(t, n, dataset(1000)).Index; next < last+1<<32 || len(n.Store().Datasets()) != 121 || len(n.Members()) != 1 {
+			t.Errorf("index %d, %d datasets, members %v", next, len(n.Store().Datasets()), n.Members())
+		}
+		// A restart keeps what was written since.
+		if err := n.Close(); err != nil {
+			t.Fatal(err)
+		}
+		n = server(t, "s1", dir)
+		waitToLead(t, n)
+		if len(n.Store().Datasets()) != 121 {
+			t.Errorf("%d datasets after a restart", len(n.Store().Datasets()))
+		}
+	})
 }
 
 func TestOnlyAMemberCanRecover(t *testing.T) {
 	t.Parallel()
-	if _, err := consensus.OpenOffline(t.TempDir(), "s1", slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), "no log") {
-		t.Errorf("an empty directory: %v", err)
-	}
-	dir, _, _ := survivor(t)
-	r := openOffline(t, dir, "s9")
-	if _, ok := r.Self(); ok {
-		t.Error("s9 is a member")
-	}
-	if err := r.Recover(); err == nil || !strings.Contains(err.Error(), "removed") {
-		t.Errorf("recovering a server that is not a member: %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		if _, err := consensus.OpenOffline(t.TempDir(), "s1", slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), "no log") {
+			t.Errorf("an empty directory: %v", err)
+		}
+		dir, _, _ := survivor(t)
+		r := openOffline(t, dir, "s9")
+		if _, ok := r.Self(); ok {
+			t.Error("s9 is a member")
+		}
+		if err := r.Recover(); err == nil || !strings.Contains(err.Error(), "removed") {
+			t.Errorf("recovering a server that is not a member: %v", err)
+		}
+	})
 }
