@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -19,6 +18,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli"
 	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/test/freeport"
 )
 
 // server is a fake control plane for the real client. It requires the token "secret".
@@ -158,12 +158,7 @@ func TestProblemsOfTheServerArePrintedWithTheirFields(t *testing.T) {
 }
 
 func TestAnUnreachableServerIsReported(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	url := "http://" + l.Addr().String()
-	l.Close()
+	url := fmt.Sprintf("http://127.0.0.1:%d", freeport.Reserve(t))
 	for name, c := range map[string]struct {
 		env  map[string]string
 		args []string
@@ -194,9 +189,7 @@ func TestAnUnreachableServerIsReported(t *testing.T) {
 
 func TestAnotherServerIsTriedIfOneIsUnreachable(t *testing.T) {
 	s := server(t, demoMesh())
-	l, _ := net.Listen("tcp", "127.0.0.1:0")
-	dead := "http://" + l.Addr().String()
-	l.Close()
+	dead := fmt.Sprintf("http://127.0.0.1:%d", freeport.Reserve(t))
 	r := real(t, map[string]string{"TUNEMESH_SERVER": dead + "," + s.URL, "TUNEMESH_TOKEN": "secret"}).run("job", "list")
 	if r.code != 0 || !strings.Contains(r.out, jobID) {
 		t.Errorf("exit code %d: %s", r.code, r.err)

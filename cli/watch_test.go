@@ -11,6 +11,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -156,32 +157,34 @@ func TestInterruptingWatchDoesNotStopTheJob(t *testing.T) {
 }
 
 func TestWatchInATerminalDrawsInPlace(t *testing.T) {
-	m := demoMesh()
-	m.hold = make(chan struct{})
-	m.onJob = func(n int, j *api.JobDetail) error {
-		if n < 3 {
-			j.State = api.JobRunning
-		} else if n == 3 {
-			time.AfterFunc(300*time.Millisecond, func() { close(m.hold) }) // two frames at least
+	synctest.Test(t, func(t *testing.T) {
+		m := demoMesh()
+		m.hold = make(chan struct{})
+		m.onJob = func(n int, j *api.JobDetail) error {
+			if n < 3 {
+				j.State = api.JobRunning
+			} else if n == 3 {
+				time.AfterFunc(300*time.Millisecond, func() { close(m.hold) }) // two frames at least
+			}
+			return nil
 		}
-		return nil
-	}
-	var out safeBuffer
-	o := fast(&out)
-	o.Poll = 20 * time.Millisecond
-	o.Screen = &cli.Screen{Terminal: true, Width: 80, Height: 24}
-	if _, err := cli.Watch(t.Context(), m, jobID, o); err != nil {
-		t.Fatal(err)
-	}
-	got := out.String()
-	if !strings.Contains(got, "\x1b[A") || !strings.HasSuffix(got, "\x1b[?25h") {
-		t.Errorf("the view is not drawn in place, or the cursor is lost: %q", got)
-	}
-	s := screen(t, got, 80)
-	if n := strings.Count(s, "job "+jobID); n != 1 {
-		t.Errorf("the headline is there %d times on the screen:\n%s", n, s)
-	}
-	narrow(t, "live view", s, 80)
+		var out safeBuffer
+		o := fast(&out)
+		o.Poll = 20 * time.Millisecond
+		o.Screen = &cli.Screen{Terminal: true, Width: 80, Height: 24}
+		if _, err := cli.Watch(t.Context(), m, jobID, o); err != nil {
+			t.Fatal(err)
+		}
+		got := out.String()
+		if !strings.Contains(got, "\x1b[A") || !strings.HasSuffix(got, "\x1b[?25h") {
+			t.Errorf("the view is not drawn in place, or the cursor is lost: %q", got)
+		}
+		s := screen(t, got, 80)
+		if n := strings.Count(s, "job "+jobID); n != 1 {
+			t.Errorf("the headline is there %d times on the screen:\n%s", n, s)
+		}
+		narrow(t, "live view", s, 80)
+	})
 }
 
 // screen interprets the escape sequences of the live view and returns the visible text.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -22,6 +21,7 @@ import (
 	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/controlplane"
 	"github.com/tunemesh/tunemesh/controlplane/artifacts/s3test"
+	"github.com/tunemesh/tunemesh/test/freeport"
 )
 
 func TestMain(m *testing.M) {
@@ -35,25 +35,11 @@ var tinyModel = fstest.MapFS{
 	"model.safetensors": {Data: []byte("not read by the control plane")},
 }
 
-// freeAddr returns a free loopback address. Its port is below those that the system chooses, so that no
-// other test gets it before the server listens.
-func freeAddr(t *testing.T) string {
-	t.Helper()
-	for range 100 {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 12000+rand.IntN(20000)))
-		if err == nil {
-			defer l.Close()
-			return l.Addr().String()
-		}
-	}
-	t.Fatal("no free port")
-	return ""
-}
-
 func config(t *testing.T, dir string) controlplane.Config {
 	t.Helper()
 	return controlplane.Config{
-		Dir: dir, HTTPAddr: "127.0.0.1:0", RaftAddr: freeAddr(t), GossipAddr: "127.0.0.1:0", Bootstrap: true, PlainHTTP: true,
+		Dir: dir, HTTPAddr: "127.0.0.1:0", RaftAddr: fmt.Sprintf("127.0.0.1:%d", freeport.Reserve(t)), GossipAddr: "127.0.0.1:0",
+		Bootstrap: true, PlainHTTP: true,
 		S3Child: s3test.Command(), Models: map[string]controlplane.BundledModel{"tiny": {Files: tinyModel, Parameters: 7, License: "mit"}}, DefaultModel: "tiny",
 		Log:   slog.New(slog.NewTextHandler(io.Discard, nil)),
 		Fatal: func(err error) { t.Errorf("the server called Fatal: %v", err) },

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/tunemesh/tunemesh/mesh"
+	"github.com/tunemesh/tunemesh/test/freeport"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -71,17 +72,9 @@ func TestMembersSeeEachOtherAndTheirDocuments(t *testing.T) {
 // A member that starts before its peer joins it later. The recovery from a partition depends on
 // this too.
 func TestAMemberJoinsAPeerThatStartsLater(t *testing.T) {
-	early := member(t, mesh.Config{Name: "server", Key: key})
-	addr := early.Addr()
-	if err := early.Close(); err != nil {
-		t.Fatal(err)
-	}
-	agent := member(t, mesh.Config{Name: "agent", Key: key, Join: []string{addr}})
+	port := freeport.Reserve(t)
+	agent := member(t, mesh.Config{Name: "agent", Key: key, Join: []string{fmt.Sprintf("127.0.0.1:%d", port)}})
 	time.Sleep(200 * time.Millisecond)
-	var port int
-	if _, err := fmt.Sscanf(addr, "127.0.0.1:%d", &port); err != nil {
-		t.Fatal(err)
-	}
 	member(t, mesh.Config{Name: "server", Key: key, BindPort: port})
 	waitFor(t, "the agent sees the server", func() bool { return len(agent.Members()) == 2 })
 }

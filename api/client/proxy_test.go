@@ -2,7 +2,7 @@ package client_test
 
 import (
 	"errors"
-	"net"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/client"
+	"github.com/tunemesh/tunemesh/test/freeport"
 )
 
 // page answers like a proxy.
@@ -71,12 +72,7 @@ func TestTheVariableThatSetTheProxyIsNamed(t *testing.T) {
 	}
 	denies := httptest.NewServer(http.HandlerFunc(page(403, "text/html", "<title>Denied</title>")))
 	defer denies.Close()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	dead := "http://" + l.Addr().String()
-	l.Close()
+	dead := fmt.Sprintf("http://127.0.0.1:%d", freeport.Reserve(t))
 	for _, c := range []struct{ env, server, want string }{
 		{"HTTP_PROXY=" + denies.URL + " no_proxy=.invalid", "http://mesh.invalid:7700", "no_proxy excludes this server from the proxy in HTTP_PROXY"},
 		{"HTTP_PROXY=" + denies.URL, "http://mesh.example:7700", "because of the environment variable HTTP_PROXY; to connect directly, add mesh.example to NO_PROXY"},

@@ -254,7 +254,7 @@ func TestAReaderContinuesAfterATotalLossOfRedis(t *testing.T) {
 			if next, err := writer.Append(ctx, "J", "a1", 701, eventstest.Batch("a1", 701, 1)); !errors.Is(err, events.ErrHole) || next != 1 {
 				t.Errorf("append after the loss: %d, %v; want 1", next, err)
 			}
-			time.Sleep(1200 * time.Millisecond) // the follower has checked the counters
+			until(t, ctx, "the follower's warning", func() bool { return strings.Contains(log.String(), "was lost or reset") })
 			second := &sender{source: "a1", total: 1000, batch: 50}
 			second.run(t, ctx, writer)
 			reading.Wait()
@@ -278,6 +278,7 @@ func blocked(ctx context.Context, s *server) string {
 
 // Many readers of one job share one blocking read in Redis.
 func TestReadersShareOneBlockingRead(t *testing.T) {
+	redis.WaitForever(t)
 	s := newServer(t, "--appendfsync", "no")
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
@@ -296,20 +297,17 @@ func TestReadersShareOneBlockingRead(t *testing.T) {
 }
 
 func TestCloseDoesNotWaitForABlockedRead(t *testing.T) {
+	redis.WaitForever(t)
 	s := newServer(t)
 	l := open(t, redis.Config{URL: s.url()})
 	done := make(chan error, 1)
 	go func() { done <- l.Wait(context.Background(), "J", 0) }()
-	time.Sleep(100 * time.Millisecond)
-	begun := time.Now()
+	until(t, t.Context(), "a blocked read", func() bool { return blocked(t.Context(), s) == "1" })
 	if err := l.Close(); err != nil {
 		t.Error(err)
 	}
 	if err := <-done; !errors.Is(err, events.ErrClosed) {
 		t.Errorf("wait: %v", err)
-	}
-	if took := time.Since(begun); took > 500*time.Millisecond {
-		t.Errorf("closing took %v", took)
 	}
 }
 

@@ -15,10 +15,11 @@ import (
 	"github.com/tunemesh/tunemesh/controlplane/events"
 )
 
+// block is how long Redis holds a read that finds nothing. Canceling its context does not end the
+// read, so an idle follower may take this long to stop. Tests change it.
+var block = time.Second
+
 const (
-	// block is how long Redis holds a read that finds nothing. Cancelling its context does not
-	// end the read, so an idle follower may take this long to stop.
-	block = time.Second
 	// lookEvery is how often a follower checks that its stream was not replaced.
 	lookEvery = time.Second
 	// linger is how long a follower keeps running without readers. A reader that writes out

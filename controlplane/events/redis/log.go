@@ -63,11 +63,13 @@ var _ events.Log = (*Log)(nil)
 // A command is tried three times and so returns or fails within 10 s.
 const (
 	dialTimeout = 2 * time.Second
-	ioTimeout   = 3 * time.Second
 	retries     = 2
 	poolSize    = 64
 	tailPatient = 30 * time.Second // wait for a connection if more than Followed jobs are followed
 )
+
+// ioTimeout limits one try of a command. Tests change it.
+var ioTimeout = 3 * time.Second
 
 // bridge sends go-redis's own messages to the log instead of standard error. The logger is
 // global, so it is set once, before the first client is created.

@@ -18,6 +18,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/controlplane/events"
 	"github.com/tunemesh/tunemesh/controlplane/events/redis"
+	"github.com/tunemesh/tunemesh/test/freeport"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -37,20 +38,10 @@ func newServer(t testing.TB, args ...string) *server {
 	if _, err := exec.LookPath("redis-server"); err != nil {
 		t.Skip("no redis-server on PATH (Debian: apt-get install redis-server)")
 	}
-	s := &server{t: t, dir: t.TempDir(), port: freePort(t), args: args}
+	s := &server{t: t, dir: t.TempDir(), port: freeport.Reserve(t), args: args}
 	s.start()
 	t.Cleanup(s.kill)
 	return s
-}
-
-func freePort(t testing.TB) int {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
 }
 
 func (s *server) start() {

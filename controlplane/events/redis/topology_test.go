@@ -14,6 +14,7 @@ import (
 	"github.com/tunemesh/tunemesh/controlplane/events"
 	"github.com/tunemesh/tunemesh/controlplane/events/eventstest"
 	"github.com/tunemesh/tunemesh/controlplane/events/redis"
+	"github.com/tunemesh/tunemesh/test/freeport"
 )
 
 // newCluster starts three servers that share the hash slots.
@@ -22,7 +23,7 @@ func newCluster(t testing.TB) []*server {
 	var nodes []*server
 	ranges := []string{"0 5460", "5461 10922", "10923 16383"}
 	for i := range ranges {
-		bus := freePort(t)
+		bus := freeport.Reserve(t)
 		s := newServer(t, "--appendfsync", "no", "--cluster-enabled", "yes", "--cluster-port", fmt.Sprint(bus), "--cluster-node-timeout", "2000")
 		nodes = append(nodes, s)
 		commands := []string{"CLUSTER ADDSLOTSRANGE " + ranges[i], fmt.Sprintf("CLUSTER SET-CONFIG-EPOCH %d", i+1)}
@@ -93,7 +94,7 @@ func TestRedisClusterWorksAsAnEventLog(t *testing.T) {
 // newSentinel starts a Sentinel that watches a server under the name mesh.
 func newSentinel(t testing.TB, master *server) (addr string) {
 	t.Helper()
-	dir, port := t.TempDir(), freePort(t)
+	dir, port := t.TempDir(), freeport.Reserve(t)
 	conf := filepath.Join(dir, "sentinel.conf")
 	text := fmt.Sprintf("bind 127.0.0.1\nport %d\ndir %s\nsentinel monitor mesh 127.0.0.1 %d 1\nsentinel down-after-milliseconds mesh 500\nsentinel failover-timeout mesh 3000\n", port, dir, master.port)
 	if err := os.WriteFile(conf, []byte(text), 0o600); err != nil {

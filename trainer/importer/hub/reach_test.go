@@ -3,6 +3,7 @@ package hub_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log"
 	"net"
@@ -12,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tunemesh/tunemesh/test/freeport"
 	"github.com/tunemesh/tunemesh/trainer/importer/hub"
 )
 
@@ -48,12 +50,7 @@ func unreachable(t *testing.T, endpoint string, transport *http.Transport) (noti
 // If the hub cannot be reached, the client tries again and calls Waiting each time. Then it
 // returns an error that names the hub and what to check.
 func TestAHubThatCannotBeReached(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.Close()
-	endpoint := "http://" + l.Addr().String()
+	endpoint := fmt.Sprintf("http://127.0.0.1:%d", freeport.Reserve(t))
 	notices, err := unreachable(t, endpoint, &http.Transport{})
 	var unavailable *hub.UnavailableError
 	if !errors.As(err, &unavailable) || !strings.Contains(err.Error(), "the hub at "+endpoint+" cannot be reached: connection refused (after 6 tries)") || !strings.Contains(err.Error(), "HF_ENDPOINT") {
