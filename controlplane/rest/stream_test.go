@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -16,9 +17,9 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/controlplane/events"
 	"github.com/tunemesh/tunemesh/controlplane/events/eventstest"
 	"github.com/tunemesh/tunemesh/controlplane/rest"
+	"github.com/tunemesh/tunemesh/test/memnet"
 )
 
 // running submits a job that no node runs, and appends n events to its STATE events.
@@ -251,57 +252,82 @@ func TestStreamsAreBoundedAndEndWithTheServer(t *testing.T) {
 	}
 }
 
-func TestABlockedReaderDoesNotDelayOthers(t *testing.T) {
-	m := newMesh(t)
-	job := running(t, m, 0)
-	stuck := m.open(t, "/api/v1/jobs/"+job+"/events", nil) // never read
-	defer stuck.Body.Close()
-	big := eventstest.Batch("a1", 1, 400)
+// blockedReader appends more events than a connection can buffer, and requests them without reading the
+// response. The channel is closed when the server closes the connection. The connection is in memory,
+// because the buffers of a socket grow to many megabytes.
+func blockedReader(t *testing.T, m *mesh, job string, lines int) (net.Conn, <-chan struct{}) {
+	t.Helper()
+	big := eventstest.Batch("a1", 1, lines)
 	for i := range big {
-		big[i].Message = strings.Repeat("x", 20_000)
+		big[i].Message = strings.Repeat("x", 4*memnet.Buffer/lines)
 	}
-	began := time.Now()
-	for i := 0; i < len(big); i += 100 {
-		if _, err := m.events.Append(t.Context(), job, events.Source(1), uint64(i+1), big[i:i+100]); err != nil {
-			t.Fatal(err)
+	if _, err := m.events.Append(t.Context(), job, "a1", 1, big); err != nil {
+		t.Fatal(err)
+	}
+	closed := make(chan struct{})
+	l, server := memnet.Listen(), m.rest.HTTPServer()
+	server.ConnState = func(_ net.Conn, s http.ConnState) {
+		if s == http.StateClosed {
+			close(closed)
 		}
 	}
+	go func() { _ = server.Serve(l) }()
+	t.Cleanup(func() { _ = server.Close() })
+	conn, err := memnet.DialContext(t.Context(), "tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close(); <-closed })
+	req, err := http.NewRequest("GET", m.url+"/api/v1/jobs/"+job+"/events", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	req.Header.Set("Authorization", "Bearer "+m.tokens[api.RoleViewer])
+	if err := req.Write(conn); err != nil {
+		t.Fatal(err)
+	}
+	return conn, closed
+}
+
+func TestABlockedReaderDoesNotDelayOthers(t *testing.T) {
+	// The blocked reader is never disconnected, so whoever waits for it waits forever.
+	m := newMesh(t, func(c *rest.Config) { c.StreamWriteTime = 24 * time.Hour })
+	job := running(t, m, 0)
+	conn, _ := blockedReader(t, m, job, 20)
+	if _, err := io.CopyN(io.Discard, conn, memnet.Buffer); err != nil { // the server is now in a write that cannot end
+		t.Fatal(err)
+	}
+	m.wantMetrics(t, "api_event_streams 1")
+	appendLines(t, m, job, 21, 10)
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
 	n := 0
-	if err := m.client(api.RoleViewer).Events(t.Context(), job, 0, false, func(e api.Event) error {
+	err := m.client(api.RoleViewer).Events(ctx, job, 0, false, func(e api.Event) error {
 		if e.Type == api.EventLog {
 			n++
 		}
 		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
-	if n != len(big) || time.Since(began) > 5*time.Second {
-		t.Errorf("another reader got %d events in %v", n, time.Since(began))
+	})
+	if err != nil || n != 30 {
+		t.Errorf("another reader got %d of 30 events: %v", n, err)
 	}
 }
 
 func TestABlockedReaderIsDisconnected(t *testing.T) {
 	m := newMesh(t, func(c *rest.Config) { c.StreamWriteTime = 100 * time.Millisecond })
-	job := running(t, m, 0)
-	stuck := m.open(t, "/api/v1/jobs/"+job+"/events", nil)
-	m.wantMetrics(t, "api_event_streams 1")
-	big := eventstest.Batch("a1", 1, 400)
-	for i := range big {
-		big[i].Message = strings.Repeat("x", 100_000) // 40 MB, more than socket buffers can hold
+	conn, closed := blockedReader(t, m, running(t, m, 0), 20)
+	select {
+	case <-closed:
+	case <-time.After(10 * time.Second):
+		t.Fatal("the stream is still open")
 	}
-	for i := 0; i < len(big); i += 50 {
-		if _, err := m.events.Append(t.Context(), job, events.Source(1), uint64(i+1), big[i:i+50]); err != nil {
-			t.Fatal(err)
-		}
+	m.wantMetrics(t, "api_event_streams 0")
+	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err == nil {
+		defer resp.Body.Close()
+		_, err = io.ReadAll(resp.Body)
 	}
-	deadline := time.Now().Add(10 * time.Second)
-	for !m.hasMetric(t, "api_event_streams 0") {
-		if time.Now().After(deadline) {
-			t.Fatal("the stream is still open")
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
-	if _, err := io.ReadAll(stuck.Body); err == nil {
+	if err == nil {
 		t.Error("the stream ended as if it were whole")
 	}
 }

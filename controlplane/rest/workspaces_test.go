@@ -1,6 +1,7 @@
 package rest_test
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -9,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -175,15 +177,12 @@ func TestWorkspacesCannotSeeEachOther(t *testing.T) {
 	}
 }
 
-// read returns the status and the body of a response. Of a stream that does not end, it returns what
-// arrives at once.
+// read returns the status and the body of a response. Of the stream of changes, which does not end, it
+// returns the current state.
 func (m *mesh) read(t *testing.T, method, path, token, body string) (int, string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	if path == "/api/v1/events" || strings.HasPrefix(path, "/api/v1/events?") {
-		time.AfterFunc(500*time.Millisecond, cancel)
-	}
 	req, err := http.NewRequestWithContext(ctx, method, m.url+path, strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
@@ -195,9 +194,17 @@ func (m *mesh) read(t *testing.T, method, path, token, body string) (int, string
 		t.Fatalf("%s %s: %v", method, path, err)
 	}
 	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	if err != nil && ctx.Err() == nil {
-		t.Fatalf("%s %s: %v", method, path, err)
+	changes := path == "/api/v1/events" || strings.HasPrefix(path, "/api/v1/events?")
+	var text []byte
+	for lines := bufio.NewReader(resp.Body); ; {
+		line, err := lines.ReadString('\n')
+		text = append(text, line...)
+		if err == io.EOF || changes && strings.Contains(line, strconv.Quote(string(api.ChangeSynced))) {
+			break
+		}
+		if err != nil {
+			t.Fatalf("%s %s: %v", method, path, err)
+		}
 	}
 	if strings.HasPrefix(path, "/api/v1/events?") { // it has times and cursors
 		return resp.StatusCode, fmt.Sprint(strings.Contains(string(text), secretText))
