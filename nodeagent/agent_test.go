@@ -101,6 +101,9 @@ func testStage(ctx context.Context, in contract.Input, emit *contract.Emitter) (
 		Tell         string // an environment variable to put into the output
 		Weights      int    // size of each checkpoint in bytes
 		Best         string // a checkpoint that the stage needs until the end
+		Most         int    // waits while there are this many checkpoints
+		WaitAt       int    `json:"wait_at"` // the line that it prints only once the file WaitFor exists
+		WaitFor      string `json:"wait_for"`
 	}
 	if err := json.Unmarshal(in.Config, &c); err != nil {
 		return contract.Result{}, err
@@ -133,7 +136,18 @@ func testStage(ctx context.Context, in contract.Input, emit *contract.Emitter) (
 		emit.Emit(contract.Event{Message: "saved", Checkpoint: name, KeepCheckpoint: c.Best})
 		return nil
 	}
+	waits := func(line int) bool {
+		if line == c.WaitAt {
+			_, err := os.Stat(c.WaitFor)
+			return err != nil
+		}
+		entries, _ := os.ReadDir(in.CheckpointDir)
+		return c.Most > 0 && len(entries) >= c.Most
+	}
 	for i := begin + 1; i <= c.Lines; i++ {
+		for waits(i) && ctx.Err() == nil {
+			time.Sleep(10 * time.Millisecond)
+		}
 		emit.Info(fmt.Sprintf("line %d", i), nil)
 		if c.Every > 0 && i%c.Every == 0 {
 			if err := save(i); err != nil {
@@ -237,6 +251,17 @@ func endStages(c nodeagent.Config) {
 
 func builtin(fence uint64, cfg string) api.Assignment {
 	return api.Assignment{Fence: fence, JobID: "01JOB", Attempt: 1, Stage: api.StageSpec{Name: "training", Kind: "training"}, Config: json.RawMessage(cfg)}
+}
+
+// gate returns the path of a file that a stage waits for, and a function that creates it. A stage is a
+// process of its own, so without a gate it may end before a slow test has done its part.
+func gate(t *testing.T) (path string, open func()) {
+	path = filepath.Join(t.TempDir(), "gate")
+	return path, func() {
+		if err := os.WriteFile(path, nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 func shell(fence uint64, script string) api.Assignment {
@@ -506,7 +531,8 @@ func TestAKilledShimEndsItsStage(t *testing.T) {
 // process, and no line is lost or repeated.
 func TestANewAgentTakesOverTheStage(t *testing.T) {
 	p, dir := newPlane(t), t.TempDir()
-	p.assign(builtin(45, `{"lines":120,"pause_ms":15}`))
+	path, resume := gate(t)
+	p.assign(builtin(45, fmt.Sprintf(`{"lines":120,"pause_ms":15,"wait_at":110,"wait_for":%q}`, path)))
 	end := run(t, p, config(dir))
 	_, child := processes(t, dir, 45)
 	for i := range 3 {
@@ -518,6 +544,7 @@ func TestANewAgentTakesOverTheStage(t *testing.T) {
 	if _, now := processes(t, dir, 45); now != child {
 		t.Error("the stage was started again")
 	}
+	resume()
 	if r := p.ended(45); r.State != api.AttemptSucceeded {
 		t.Errorf("report %+v %+v", r, r.Error)
 	}
@@ -541,7 +568,8 @@ func TestAKilledAgentIsReplaced(t *testing.T) {
 		return cmd
 	}
 	kill := func(cmd *exec.Cmd) { _ = cmd.Process.Kill(); _ = cmd.Wait() }
-	p.assign(builtin(46, `{"lines":100,"pause_ms":15,"every":40}`))
+	path, resume := gate(t)
+	p.assign(builtin(46, fmt.Sprintf(`{"lines":100,"pause_ms":15,"every":40,"wait_at":90,"wait_for":%q}`, path)))
 	agent := start()
 	_, child := processes(t, dir, 46)
 	p.until("lines arrive", func() bool { return len(p.events[46]) > 10 })
@@ -549,6 +577,7 @@ func TestAKilledAgentIsReplaced(t *testing.T) {
 	agent = start()
 	p.until("more lines arrive", func() bool { return len(p.events[46]) > 50 })
 	kill(agent)
+	resume()
 	gone(t, child) // it ends while no agent is running
 	agent = start()
 	defer func() { kill(agent) }()
@@ -680,11 +709,13 @@ func TestALocalCheckpointIsFoundAgain(t *testing.T) {
 func TestNothingIsLostWhileTheControlPlaneIsDown(t *testing.T) {
 	p, dir := newPlane(t), t.TempDir()
 	p.ackLost = 3
-	p.assign(builtin(54, `{"lines":60,"pause_ms":10}`))
+	path, resume := gate(t)
+	p.assign(builtin(54, fmt.Sprintf(`{"lines":60,"pause_ms":10,"wait_at":30,"wait_for":%q}`, path)))
 	run(t, p, config(dir))
 	_, child := processes(t, dir, 54)
 	p.until("lines arrive", func() bool { return len(p.events[54]) > 5 })
 	p.setDown(true)
+	resume()
 	gone(t, child)
 	time.Sleep(100 * time.Millisecond)
 	p.setDown(false)
@@ -699,12 +730,14 @@ func TestNothingIsLostWhileTheControlPlaneIsDown(t *testing.T) {
 // After the event log came back empty, the spool still has all lines.
 func TestLinesThatTheServerLostAreSentAgain(t *testing.T) {
 	p := newPlane(t)
-	p.assign(builtin(55, `{"lines":60,"pause_ms":10}`))
+	path, resume := gate(t)
+	p.assign(builtin(55, fmt.Sprintf(`{"lines":60,"pause_ms":10,"wait_at":40,"wait_for":%q}`, path)))
 	run(t, p, config(t.TempDir()))
 	p.until("lines arrive", func() bool { return len(p.events[55]) > 20 })
 	p.mu.Lock()
 	p.events[55] = p.events[55][:4]
 	p.mu.Unlock()
+	resume()
 	p.ended(55)
 	if got := p.messages(55); !slices.Equal(got, counted(1, 60)) {
 		t.Errorf("events %q", got)
@@ -726,11 +759,15 @@ func TestARefusedLineDoesNotBlockTheOthers(t *testing.T) {
 
 func TestAnExpiredLeaseStopsTheStage(t *testing.T) {
 	p, dir := newPlane(t), t.TempDir()
-	p.ttl = 300 * time.Millisecond
 	p.assign(builtin(57, `{"lines":100000,"pause_ms":20}`))
 	run(t, p, config(dir))
 	_, child := processes(t, dir, 57)
 	p.until("it runs", func() bool { return len(p.reports[57]) > 0 })
+	// A lease that is short from the beginning could expire before the stage has started.
+	p.mu.Lock()
+	p.ttl, p.beats = 300*time.Millisecond, nil
+	p.mu.Unlock()
+	p.until("the agent knows the short lease", func() bool { return len(p.beats) > 0 })
 	p.setDown(true)
 	gone(t, child)
 	p.setDown(false)
@@ -779,7 +816,8 @@ func TestANewCapabilityIsRegistered(t *testing.T) {
 // The agent died after starting the stage and before saving its handle.
 func TestAStageStartedBeforeACrashIsFoundAgain(t *testing.T) {
 	p, dir := newPlane(t), t.TempDir()
-	p.assign(builtin(60, `{"lines":60,"pause_ms":15}`))
+	path, resume := gate(t)
+	p.assign(builtin(60, fmt.Sprintf(`{"lines":60,"pause_ms":15,"wait_at":50,"wait_for":%q}`, path)))
 	end := run(t, p, config(dir))
 	_, child := processes(t, dir, 60)
 	p.until("it runs", func() bool { return len(p.events[60]) > 5 })
@@ -793,6 +831,7 @@ func TestAStageStartedBeforeACrashIsFoundAgain(t *testing.T) {
 	if _, now := processes(t, dir, 60); now != child {
 		t.Error("the stage was started again")
 	}
+	resume()
 	if r := p.ended(60); r.State != api.AttemptSucceeded {
 		t.Errorf("report %+v %+v", r, r.Error)
 	}

@@ -75,7 +75,7 @@ func TestANodeKeepsTwoUploadedCheckpointsAndWhatTheStageNeeds(t *testing.T) {
 
 func TestSixtyCheckpointsFitOnASmallDisk(t *testing.T) {
 	p, c := newPlane(t), smallDisk(t, "20m")
-	p.assign(builtin(63, `{"lines":60,"every":1,"pause_ms":30,"weights":500000}`))
+	p.assign(builtin(63, `{"lines":60,"every":1,"most":20,"weights":500000}`))
 	run(t, p, c)
 	if r := p.ended(63); r.State != api.AttemptSucceeded {
 		t.Errorf("%+v, %+v", r, r.Error)

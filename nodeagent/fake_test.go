@@ -45,6 +45,7 @@ type plane struct {
 	down        bool // every call fails
 	// holes counts batches that start after the next expected line.
 	holes       int
+	refused     int // number of batches that were not admitted
 	ackLost     int // number of batches that are stored but get no response
 	breakAfter  int // GETs break after this many bytes, this many times
 	breaks      int
@@ -142,7 +143,7 @@ func (p *plane) Heartbeat(_ context.Context, id string, h api.Heartbeat) (api.He
 		return api.HeartbeatReply{}, errDown
 	}
 	p.beats = append(p.beats, h)
-	reply := api.HeartbeatReply{Registered: len(p.regs) > 0}
+	reply := api.HeartbeatReply{Registered: len(p.regs) > 0, LeaseTTL: p.ttl}
 	for _, f := range h.Fences {
 		if p.stale[f] {
 			reply.Stale = append(reply.Stale, f)
@@ -183,6 +184,7 @@ func (p *plane) AppendEvents(_ context.Context, fence uint64, b api.EventBatch) 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err := p.admitLocked(fence); err != nil && (!p.keeps || p.down) {
+		p.refused++
 		return api.EventAck{}, err
 	}
 	if data, _ := json.Marshal(b); len(b.Events) > 500 || len(data) > 300<<10 {

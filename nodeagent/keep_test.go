@@ -95,22 +95,19 @@ func TestLinesDroppedFromAFullSpoolAreReportedAsOneGap(t *testing.T) {
 	c.SpoolBytes = 100_000
 	flag := filepath.Join(t.TempDir(), "go")
 	c.StageWrite = []string{filepath.Dir(flag)}
-	p.assign(shell(43, `echo "line 1"; while [ ! -e `+flag+` ]; do sleep 0.05; done; i=2; while [ $i -le 5000 ]; do echo "line $i .................................................."; i=$((i+1)); done; touch `+flag+`.done; sleep 0.3; `+succeed))
+	p.assign(shell(43, `echo "line 1"; while [ ! -e `+flag+` ]; do sleep 0.05; done; i=2; while [ $i -le 5000 ]; do echo "line $i .................................................."; i=$((i+1)); done; touch `+flag+`.done; `+succeed))
 	run(t, p, c)
 	p.until("the first line is there", p.holds(43, 1))
 	p.setDown(true)
 	if err := os.WriteFile(flag, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(10 * time.Millisecond) {
-		if _, err := os.Stat(flag + ".done"); err == nil {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("the stage does not end")
-		}
-	}
-	time.Sleep(300 * time.Millisecond) // failed retries shorten the spool
+	p.until("the stage has printed all lines", func() bool {
+		p.refused = 0
+		_, err := os.Stat(flag + ".done")
+		return err == nil
+	})
+	p.until("a failed retry shortens the spool", func() bool { return p.refused > 0 })
 	p.setDown(false)
 	if r := p.ended(43); r.Lines != 5000 {
 		t.Errorf("the report says %d lines", r.Lines)

@@ -117,7 +117,8 @@ func (*workerCluster) Isolation() api.Isolation { return api.Isolation{Level: ap
 // A cluster that starts a task twice must not make the stage run twice.
 func TestASecondWorkerIsRefused(t *testing.T) {
 	s := newSite(t, grounds[1])
-	s.p.assign(shell(131, `echo $$; sleep 1; `+succeed))
+	path, resume := gate(t)
+	s.p.assign(shell(131, `echo $$; while [ ! -e `+path+` ]; do sleep 0.05; done; `+succeed))
 	s.run()
 	s.prints(131, 1)
 	tickets, err := filepath.Glob(filepath.Join(s.backend.(*workerCluster).dir, "*.ticket"))
@@ -132,6 +133,7 @@ func TestASecondWorkerIsRefused(t *testing.T) {
 	if out, err := second.CombinedOutput(); err == nil || !strings.Contains(string(out), "another worker runs this attempt") {
 		t.Errorf("the second worker ended with %v: %s", err, out)
 	}
+	resume()
 	if rep := s.p.ended(131); rep.State != api.AttemptSucceeded {
 		t.Errorf("report = %+v %+v", rep, rep.Error)
 	}

@@ -29,7 +29,7 @@ type store struct {
 	*httptest.Server
 	data     []byte
 	limit    atomic.Int64
-	status   atomic.Int64
+	status   atomic.Int64 // of the next response only
 	requests atomic.Int64
 	sent     atomic.Int64
 	ranges   bool
@@ -39,7 +39,7 @@ func serve(t *testing.T, data []byte) *store {
 	s := &store{data: data, ranges: true}
 	s.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.requests.Add(1)
-		if code := s.status.Load(); code != 0 {
+		if code := s.status.Swap(0); code != 0 {
 			w.WriteHeader(int(code))
 			return
 		}
@@ -190,7 +190,6 @@ func TestABusyStoreIsRetriedButNotAnExpiredURL(t *testing.T) {
 		t.Errorf("%d requests for an expired link", s.requests.Load())
 	}
 	s.status.Store(http.StatusServiceUnavailable)
-	go func() { time.Sleep(5 * time.Millisecond); s.status.Store(0) }()
 	if err := c.Place(t.Context(), item(s), filepath.Join(t.TempDir(), "a")); err != nil {
 		t.Errorf("Place = %v", err)
 	}
