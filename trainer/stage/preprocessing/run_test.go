@@ -14,7 +14,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/tunemesh/tunemesh/contract"
 	"github.com/tunemesh/tunemesh/examples"
@@ -548,26 +547,42 @@ func TestMissingInputsAreNotRetried(t *testing.T) {
 	}
 }
 
+// observed is a context that calls a function whenever a stage asks for its Done channel.
+type observed struct {
+	context.Context
+	asked func()
+}
+
+func (c observed) Done() <-chan struct{} {
+	c.asked()
+	return c.Context.Done()
+}
+
 func TestCancelledRunsEndSoon(t *testing.T) {
 	var data bytes.Buffer
 	if err := tickets.WriteCSV(&data, tickets.Dataset(3, 10_000)); err != nil {
 		t.Fatal(err)
 	}
-	in := prepare(t, "x.csv", data.Bytes(), `{}`)
-	for _, after := range []time.Duration{0, 5 * time.Millisecond, 150 * time.Millisecond} {
-		ctx, cancel := context.WithCancel(context.Background())
-		var cancelled time.Time
-		stop := time.AfterFunc(after, func() { cancelled = time.Now(); cancel() })
-		_, _, err := stagetest.Run(ctx, t, preprocessing.Run, in)
-		if stop.Stop() {
-			cancel()
-			continue // it was done before
+	for pass, filesBefore := range []int{0, 1} { // the second pass begins by creating files
+		in := prepare(t, "x.csv", data.Bytes(), `{}`)
+		written := func() (files int, size int64) {
+			_ = filepath.Walk(in.OutputDir, func(_ string, info os.FileInfo, err error) error {
+				if err == nil && !info.IsDir() {
+					files, size = files+1, size+info.Size()
+				}
+				return nil
+			})
+			return files, size
 		}
+		ctx, cancel := context.WithCancel(t.Context())
+		_, _, err := stagetest.Run(observed{ctx, func() {
+			if files, _ := written(); files >= filesBefore {
+				cancel()
+			}
+		}}, t, preprocessing.Run, in)
 		cancel()
-		if !errors.Is(err, context.Canceled) {
-			t.Errorf("after %v: %v", after, err)
-		} else if took := time.Since(cancelled); took > 2*time.Second {
-			t.Errorf("ended %v after the cancellation", took)
+		if _, size := written(); !errors.Is(err, context.Canceled) || size > int64(data.Len()/2) {
+			t.Errorf("canceled in pass %d: %v after writing %d bytes for %d bytes of input", pass+1, err, size, data.Len())
 		}
 	}
 }

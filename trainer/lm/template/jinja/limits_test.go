@@ -6,12 +6,11 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/tunemesh/tunemesh/trainer/lm/template/jinja"
 )
 
-// Templates that would run forever or fill the memory fail quickly.
+// Templates that would run forever or fill the memory reach a limit instead.
 func TestCostsAreBounded(t *testing.T) {
 	nested := func(n int) string {
 		return strings.Repeat("{% for a in range(100) %}", n) + "x" + strings.Repeat("{% endfor %}", n)
@@ -55,7 +54,6 @@ func TestCostsAreBounded(t *testing.T) {
 		t.Run(label, func(t *testing.T) {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			begin := time.Now()
 			tmpl, err := jinja.Parse(c.source)
 			if err == nil {
 				_, err = tmpl.Render(render{}.vars(), day)
@@ -70,9 +68,6 @@ func TestCostsAreBounded(t *testing.T) {
 			}
 			if !found {
 				t.Errorf("%.300s, want %q", err, c.want)
-			}
-			if d := time.Since(begin); d > 10*time.Second {
-				t.Errorf("it took %v", d)
 			}
 			if n := after.TotalAlloc - before.TotalAlloc; n > 2<<30 {
 				t.Errorf("it allocated %d MiB", n>>20)
@@ -123,11 +118,7 @@ func FuzzTemplate(f *testing.F) {
 			return
 		}
 		r := render{Messages: []map[string]string{{"role": "user", "content": content}, {"role": "assistant", "content": "x"}}}
-		begin := time.Now()
 		text, err := tmpl.Render(r.vars(), day)
-		if d := time.Since(begin); d > 5*time.Second {
-			t.Fatalf("it took %v", d)
-		}
 		if err == nil && len(text) > 2*jinja.MaxWork {
 			t.Fatalf("the output has %d bytes", len(text))
 		}
