@@ -41,7 +41,7 @@ func TestAReadReplicaServesWithoutAVote(t *testing.T) {
 	store := startStore(t, t.TempDir())
 	defer store.Close()
 	leading := withStore(t, store)
-	leading.ForgetReplicas = 3 * time.Second
+	leading.ForgetReplicas = time.Hour
 	first := open(t, leading)
 	defer closing(t, first)()
 	admin, done := user(t, first)
@@ -83,7 +83,7 @@ func TestAReadReplicaServesWithoutAVote(t *testing.T) {
 		t.Errorf("a new token does not work at once: %v", err)
 	}
 
-	time.Sleep(4 * time.Second) // a new voter is promoted after two probes, one a second
+	waitUntil(t, "an ordinary server would be a voter", first.CouldHavePromoted)
 	peers, err := admin.Peers(t.Context())
 	if err != nil || len(peers) != 2 || !votes(admin, t.Context(), 1) {
 		t.Fatalf("the members are %+v, %v", peers, err)
@@ -102,7 +102,11 @@ func TestAReadReplicaServesWithoutAVote(t *testing.T) {
 			t.Errorf("a stopped replica raises an alarm: %s", a.Problem)
 		}
 	}
-	waitUntil(t, "the leader forgets the replica", func() bool { peers, err := admin.Peers(t.Context()); return err == nil && len(peers) == 1 })
+	waitUntil(t, "the leader forgets the replica", func() bool {
+		probed := first.ProlongSilence(leading.ForgetReplicas)
+		peers, err := admin.Peers(t.Context())
+		return err == nil && len(peers) == 1 && probed == 0
+	})
 	replica = open(t, c)
 	if err := replica.Retire(t.Context()); err != nil {
 		t.Error(err)

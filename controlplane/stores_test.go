@@ -148,10 +148,13 @@ func TestAServerThatJoinsUsesTheObjectStoreOfItsCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	waitUntil(t, "the second server votes", func() bool { return votes(admin, t.Context(), 2) })
-	if err := admin.TransferLeadership(t.Context(), "second"); err != nil {
-		t.Fatal(err)
-	}
-	waitUntil(t, "the second server leads", func() bool { return leads(t, admin, "second") })
+	waitUntil(t, "the second server leads", func() bool {
+		// Raft gives up a transfer after one election timeout, and an election may undo one.
+		if err := admin.TransferLeadership(t.Context(), "second"); err != nil {
+			t.Log(err)
+		}
+		return leads(t, admin, "second")
+	})
 	if got := download(t, second, token, ds.ID); got != data {
 		t.Errorf("the second server finds %q", got)
 	}

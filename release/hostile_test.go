@@ -2,12 +2,13 @@ package release
 
 import (
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
+	"testing/synctest"
+
+	"github.com/tunemesh/tunemesh/test/memnet"
 )
 
 func TestADownloadNeverWritesThroughALink(t *testing.T) {
@@ -35,9 +36,8 @@ func TestADownloadNeverWritesThroughALink(t *testing.T) {
 }
 
 func TestAServerThatAnswersGarbageOrNothingIsRefused(t *testing.T) {
-	_, good, key := publish(t, "v1.2.3")
-	patience = 200 * time.Millisecond
-	t.Cleanup(func() { patience = time.Minute })
+	dir, _, key := publish(t, "v1.2.3")
+	var good string
 	for name, c := range map[string]struct {
 		answer http.HandlerFunc
 		want   string
@@ -54,12 +54,14 @@ func TestAServerThatAnswersGarbageOrNothingIsRefused(t *testing.T) {
 		"a redirect to the release": {func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, good+r.URL.Path, http.StatusFound) }, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			server := httptest.NewServer(c.answer)
-			defer server.Close()
-			_, err := Open(t.Context(), server.URL, key)
-			if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
-				t.Errorf("%v, want %q", err, c.want)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				memnet.ReplaceDefaultTransport(t)
+				good = memnet.Serve(t, http.FileServer(http.Dir(dir)))
+				_, err := Open(t.Context(), memnet.Serve(t, c.answer), key)
+				if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
+					t.Errorf("%v, want %q", err, c.want)
+				}
+			})
 		})
 	}
 }

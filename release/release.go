@@ -115,7 +115,7 @@ func create(path string, mode os.FileMode) (*os.File, error) {
 }
 
 // patience is how long a server may send nothing.
-var patience = time.Minute
+const patience = time.Minute
 
 // awake postpones a timer whenever something arrives.
 type awake struct {

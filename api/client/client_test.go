@@ -14,12 +14,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/client"
+	"github.com/tunemesh/tunemesh/test/memnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -157,55 +159,62 @@ func TestAnUploadIsRetriedOnlyIfItCanBeReadAgain(t *testing.T) {
 // A restarted router has forgotten all connections. After one of them has timed out, the client
 // must not use another old one.
 func TestNoOldConnectionIsUsedAfterATimeout(t *testing.T) {
-	var (
-		forgotten atomic.Bool
-		both      sync.WaitGroup
-		done      = make(chan struct{})
-	)
-	type old struct{}
-	both.Add(2)
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Context().Value(old{}) == true {
-			if forgotten.Load() {
-				<-done
-				return
+	synctest.Test(t, func(t *testing.T) {
+		var (
+			forgotten atomic.Bool
+			both      sync.WaitGroup
+			done      = make(chan struct{})
+		)
+		type old struct{}
+		both.Add(2)
+		server := &httptest.Server{Listener: memnet.Listen(), Config: &http.Server{}}
+		server.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Context().Value(old{}) == true {
+				if forgotten.Load() {
+					<-done
+					return
+				}
+				both.Done()
+				both.Wait() // so that each call has its own connection
 			}
-			both.Done()
-			both.Wait() // so that each call has its own connection
-		}
-		answer(map[string]any{})(w, r)
-	}))
-	server.Config.ConnContext = func(ctx context.Context, _ net.Conn) context.Context {
-		return context.WithValue(ctx, old{}, !forgotten.Load())
-	}
-	server.Start()
-	t.Cleanup(server.Close)
-	t.Cleanup(func() { close(done) })
-	c := client.New(client.Config{Servers: []string{server.URL}, Token: "tm_a_b", Retries: 1, CallTimeout: time.Second})
-	t.Cleanup(c.Close)
-	var calls sync.WaitGroup
-	for range 2 {
-		calls.Go(func() {
-			if _, err := c.Job(t.Context(), "j"); err != nil {
-				t.Error(err)
-			}
+			answer(map[string]any{})(w, r)
 		})
-	}
-	calls.Wait()
-	forgotten.Store(true)
-	if _, err := c.Job(t.Context(), "j"); err != nil {
-		t.Errorf("the second try used another old connection: %v", err)
-	}
+		server.Config.ConnContext = func(ctx context.Context, _ net.Conn) context.Context {
+			return context.WithValue(ctx, old{}, !forgotten.Load())
+		}
+		server.Start()
+		t.Cleanup(server.Close)
+		t.Cleanup(func() { close(done) })
+		c := client.New(client.Config{Servers: []string{server.URL}, Token: "tm_a_b", Retries: 1, CallTimeout: time.Second,
+			HTTP: &http.Client{Transport: memnet.Transport(t)}})
+		t.Cleanup(c.Close)
+		var calls sync.WaitGroup
+		for range 2 {
+			calls.Go(func() {
+				if _, err := c.Job(t.Context(), "j"); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		calls.Wait()
+		forgotten.Store(true)
+		if _, err := c.Job(t.Context(), "j"); err != nil {
+			t.Errorf("the second try used another old connection: %v", err)
+		}
+	})
 }
 
 func TestACallEndsWithItsContext(t *testing.T) {
-	c, _ := start(t, func(w http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	began := time.Now()
-	if _, err := c.Jobs(ctx); !errors.Is(err, context.DeadlineExceeded) || time.Since(began) > 5*time.Second {
-		t.Errorf("%v after %v", err, time.Since(began))
-	}
+	synctest.Test(t, func(t *testing.T) {
+		url := memnet.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+		c := client.New(client.Config{Servers: []string{url}, Token: "tm_a_b", HTTP: &http.Client{Transport: memnet.Transport(t)}})
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
+		began := time.Now()
+		if _, err := c.Jobs(ctx); !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != 50*time.Millisecond {
+			t.Errorf("%v after %v", err, time.Since(began))
+		}
+	})
 }
 
 func TestADownloadIsChecked(t *testing.T) {

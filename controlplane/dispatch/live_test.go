@@ -7,12 +7,14 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/consensus"
 	"github.com/tunemesh/tunemesh/controlplane/dispatch"
 	"github.com/tunemesh/tunemesh/controlplane/state"
+	"github.com/tunemesh/tunemesh/test/memnet"
 )
 
 // liveServer is a server with real Raft. Its dispatcher runs while it is the leader.
@@ -24,7 +26,8 @@ type liveServer struct {
 
 func live(t *testing.T, id, dir string, log dispatch.Events, change ...func(c *consensus.Config)) *liveServer {
 	t.Helper()
-	c := consensus.Config{ID: id, Dir: dir, Bind: "127.0.0.1:0", HTTPAddress: "http://" + id, HeartbeatTimeout: time.Second,
+	l := memnet.Listen()
+	c := consensus.Config{ID: id, Dir: dir, Layer: l, Advertise: l.Addr().String(), HTTPAddress: "http://" + id,
 		Fatal: func(err error) { t.Errorf("server %s: %v", id, err) }}
 	for _, f := range change {
 		f(&c)
@@ -173,73 +176,79 @@ func waitFor(t *testing.T, what string, limit time.Duration, done func() bool) {
 // once.
 func TestJobsSurviveTheLossOfTheLeader(t *testing.T) {
 	t.Parallel()
-	log := &eventLog{next: map[string]uint64{}, lines: map[string][]api.Event{}}
-	first := live(t, "s1", t.TempDir(), log, func(c *consensus.Config) { c.Bootstrap = true })
-	waitFor(t, "a leader", 20*time.Second, func() bool { return first.node.Stats().Ready })
-	servers := []*liveServer{first}
-	for _, id := range []string{"s2", "s3"} {
-		s := live(t, id, t.TempDir(), log)
-		if err := first.node.AddVoter(context.Background(), state.Server{ID: id, RaftAddress: s.node.RaftAddress()}); err != nil {
-			t.Fatal(err)
-		}
-		servers = append(servers, s)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	var agents []*fakeAgent
-	var loops sync.WaitGroup
-	defer loops.Wait()
-	defer cancel()
-	for i := range 3 {
-		a := newAgent(fmt.Sprintf("n%d", i), servers...)
-		agents = append(agents, a)
-		loops.Go(func() { a.run(ctx) })
-	}
-	const jobs = 40
-	submitted := make(chan int, jobs)
-	loops.Go(func() {
-		defer close(submitted)
-		for i := range jobs {
-			// Repeat with the same ID until it is acknowledged, like a client.
-			c := state.CreateJob{Spec: api.JobSpec{ID: fmt.Sprintf("j%03d", i)}, Pipeline: diamond(), At: time.Now().UTC()}
-			if agents[0].ask(ctx, func(s *liveServer) error { _, err := s.node.Apply(ctx, c); return err }) != nil {
-				return
+	synctest.Test(t, func(t *testing.T) {
+		log := &eventLog{next: map[string]uint64{}, lines: map[string][]api.Event{}}
+		first := live(t, "s1", t.TempDir(), log, func(c *consensus.Config) { c.Bootstrap = true })
+		waitFor(t, "a leader", 20*time.Second, func() bool { return first.node.Stats().Ready })
+		servers := []*liveServer{first}
+		for _, id := range []string{"s2", "s3"} {
+			s := live(t, id, t.TempDir(), log)
+			if err := first.node.AddVoter(context.Background(), state.Server{ID: id, RaftAddress: s.node.RaftAddress()}); err != nil {
+				t.Fatal(err)
 			}
-			submitted <- i
+			servers = append(servers, s)
 		}
-	})
-	for range jobs / 3 {
-		<-submitted
-	}
-	first.stop() // it is the leader of a busy cluster
-	acknowledged := jobs / 3
-	for range submitted {
-		acknowledged++
-	}
-	if acknowledged != jobs {
-		t.Fatalf("%d of %d jobs were acknowledged", acknowledged, jobs)
-	}
-	store := servers[1].node.Store()
-	waitFor(t, "all jobs", 60*time.Second, func() bool {
-		done, _ := store.Jobs(state.JobFilter{States: []api.JobState{api.JobSucceeded}}, 0)
-		return len(done) == jobs
-	})
-	for i := range jobs {
-		job := fmt.Sprintf("j%03d", i)
-		for _, a := range store.Attempts(job) {
-			if a.State == api.AttemptSucceeded && a.Fence != mustStage(t, store, job, a.Stage).Fence {
-				t.Errorf("%s/%s: attempt %d succeeded and is not the last", job, a.Stage, a.Number)
+		ctx, cancel := context.WithCancel(context.Background())
+		var agents []*fakeAgent
+		var loops sync.WaitGroup
+		defer loops.Wait()
+		defer cancel()
+		for i := range 3 {
+			a := newAgent(fmt.Sprintf("n%d", i), servers...)
+			agents = append(agents, a)
+			loops.Go(func() { a.run(ctx) })
+		}
+		const jobs = 40
+		submitted := make(chan int, jobs)
+		loops.Go(func() {
+			defer close(submitted)
+			for i := range jobs {
+				// Repeat with the same ID until it is acknowledged, like a client.
+				c := state.CreateJob{Spec: api.JobSpec{ID: fmt.Sprintf("j%03d", i)}, Pipeline: diamond(), At: time.Now().UTC()}
+				if agents[0].ask(ctx, func(s *liveServer) error { _, err := s.node.Apply(ctx, c); return err }) != nil {
+					return
+				}
+				submitted <- i
+				time.Sleep(20 * time.Millisecond) // so that stages are running when the leader is lost
 			}
-		}
-		waitFor(t, "the story of "+job, 10*time.Second, func() bool {
-			log.mu.Lock()
-			defer log.mu.Unlock()
-			n := len(log.lines[job])
-			return n > 0 && log.lines[job][n-1].Message == "job has succeeded"
 		})
-		log.story(t, job)
-	}
-	waitFor(t, "equal states", 10*time.Second, func() bool {
-		return servers[1].node.Store().Hash() == servers[2].node.Store().Hash()
+		for range jobs / 3 {
+			<-submitted
+		}
+		if !first.node.IsLeader() || len(first.node.Store().Attempts("j000")) == 0 {
+			t.Fatal("the first server is not the leader of a busy cluster")
+		}
+		first.stop()
+		acknowledged := jobs / 3
+		for range submitted {
+			acknowledged++
+		}
+		if acknowledged != jobs {
+			t.Fatalf("%d of %d jobs were acknowledged", acknowledged, jobs)
+		}
+		store := servers[1].node.Store()
+		waitFor(t, "all jobs", 60*time.Second, func() bool {
+			done, _ := store.Jobs(state.JobFilter{States: []api.JobState{api.JobSucceeded}}, 0)
+			return len(done) == jobs
+		})
+		for i := range jobs {
+			job := fmt.Sprintf("j%03d", i)
+			for _, a := range store.Attempts(job) {
+				if a.State == api.AttemptSucceeded && a.Fence != mustStage(t, store, job, a.Stage).Fence {
+					t.Errorf("%s/%s: attempt %d succeeded and is not the last", job, a.Stage, a.Number)
+				}
+			}
+			waitFor(t, "the story of "+job, 10*time.Second, func() bool {
+				log.mu.Lock()
+				defer log.mu.Unlock()
+				n := len(log.lines[job])
+				return n > 0 && log.lines[job][n-1].Message == "job has succeeded"
+			})
+			log.story(t, job)
+		}
+		waitFor(t, "equal states", 10*time.Second, func() bool {
+			return servers[1].node.Store().Hash() == servers[2].node.Store().Hash()
+		})
 	})
 }
 
@@ -255,57 +264,59 @@ func mustStage(t *testing.T, s *state.Store, job, name string) api.Stage {
 // If the only machine of a mesh is switched off and on again, its job continues within seconds.
 func TestAMeshOfOneContinuesAfterEverythingWasKilled(t *testing.T) {
 	t.Parallel()
-	log := &eventLog{next: map[string]uint64{}, lines: map[string][]api.Event{}}
-	dir := t.TempDir()
-	bootstraps := func(c *consensus.Config) { c.Bootstrap, c.HeartbeatTimeout = true, 200*time.Millisecond }
-	s := live(t, "s1", dir, log, bootstraps)
-	ctx, cancel := context.WithCancel(context.Background())
-	first := newAgent("n1", s)
-	first.gate = make(chan struct{}) // its stage runs until the power fails
-	var loop sync.WaitGroup
-	loop.Go(func() { first.run(ctx) })
-	waitFor(t, "a leader", 20*time.Second, func() bool { return s.node.Stats().Ready })
-	if _, err := s.node.Apply(ctx, state.CreateJob{Spec: api.JobSpec{ID: "j"}, Pipeline: diamond(), At: time.Now().UTC()}); err != nil {
-		t.Fatal(err)
-	}
-	var old uint64
-	waitFor(t, "a running attempt", 20*time.Second, func() bool {
-		for _, a := range s.node.Store().Attempts("j") {
-			old = a.Fence
-			return a.State == api.AttemptRunning
+	synctest.Test(t, func(t *testing.T) {
+		log := &eventLog{next: map[string]uint64{}, lines: map[string][]api.Event{}}
+		dir := t.TempDir()
+		bootstraps := func(c *consensus.Config) { c.Bootstrap = true }
+		s := live(t, "s1", dir, log, bootstraps)
+		ctx, cancel := context.WithCancel(context.Background())
+		first := newAgent("n1", s)
+		first.gate = make(chan struct{}) // its stage runs until the power fails
+		var loop sync.WaitGroup
+		loop.Go(func() { first.run(ctx) })
+		waitFor(t, "a leader", 20*time.Second, func() bool { return s.node.Stats().Ready })
+		if _, err := s.node.Apply(ctx, state.CreateJob{Spec: api.JobSpec{ID: "j"}, Pipeline: diamond(), At: time.Now().UTC()}); err != nil {
+			t.Fatal(err)
 		}
-		return false
-	})
-	cancel()
-	loop.Wait()
-	s.stop()
-
-	back := time.Now()
-	s = live(t, "s1", dir, log, bootstraps)
-	ctx, cancel = context.WithCancel(context.Background())
-	defer cancel()
-	second := newAgent("n1", s)
-	second.running[old] = true // it found the attempt's files, but no process
-	loop.Go(func() {
-		_ = second.ask(ctx, func(s *liveServer) error {
-			return s.d.Report(ctx, old, api.AttemptReport{State: api.AttemptFailed,
-				Error: &api.StageError{Class: "interrupted", Code: "VANISHED", Message: "the process is gone", Retryable: true}})
+		var old uint64
+		waitFor(t, "a running attempt", 20*time.Second, func() bool {
+			for _, a := range s.node.Store().Attempts("j") {
+				old = a.Fence
+				return a.State == api.AttemptRunning
+			}
+			return false
 		})
-		second.mu.Lock()
-		delete(second.running, old)
-		second.mu.Unlock()
-		second.run(ctx)
+		cancel()
+		loop.Wait()
+		s.stop()
+
+		back := time.Now()
+		s = live(t, "s1", dir, log, bootstraps)
+		ctx, cancel = context.WithCancel(context.Background())
+		defer cancel()
+		second := newAgent("n1", s)
+		second.running[old] = true // it found the attempt's files, but no process
+		loop.Go(func() {
+			_ = second.ask(ctx, func(s *liveServer) error {
+				return s.d.Report(ctx, old, api.AttemptReport{State: api.AttemptFailed,
+					Error: &api.StageError{Class: "interrupted", Code: "VANISHED", Message: "the process is gone", Retryable: true}})
+			})
+			second.mu.Lock()
+			delete(second.running, old)
+			second.mu.Unlock()
+			second.run(ctx)
+		})
+		waitFor(t, "the job's end", 20*time.Second, func() bool {
+			j, err := s.node.Store().Job("j")
+			return err == nil && j.State == api.JobSucceeded
+		})
+		t.Logf("done %s after the restart", time.Since(back).Round(time.Millisecond))
+		if a := mustStage(t, s.node.Store(), "j", "a"); a.Attempt != 2 || a.Tries != 0 {
+			t.Errorf("stage %+v", a)
+		}
+		cancel()
+		loop.Wait()
 	})
-	waitFor(t, "the job's end", 20*time.Second, func() bool {
-		j, err := s.node.Store().Job("j")
-		return err == nil && j.State == api.JobSucceeded
-	})
-	t.Logf("done %s after the restart", time.Since(back).Round(time.Millisecond))
-	if a := mustStage(t, s.node.Store(), "j", "a"); a.Attempt != 2 || a.Tries != 0 {
-		t.Errorf("stage %+v", a)
-	}
-	cancel()
-	loop.Wait()
 }
 
 // BenchmarkSubmitToPlaced measures the minimum time between submitting a job and its placement

@@ -5,40 +5,35 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"go.uber.org/goleak"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/wording"
+	"github.com/tunemesh/tunemesh/test/memnet"
 )
 
 var findings = []api.AdviceFinding{{Rule: "overfitting", Message: "the validation loss rises since epoch 3", Fix: "lower training.epochs to 3; ask ann@shop.com", ConfigPatch: json.RawMessage(`{"training":{"epochs":3}}`)}}
 
-// server answers like Ollama, piece by piece.
+// server responds like Ollama, piece by piece. The tests run on simulated time, which also finds leaked goroutines.
 func server(t *testing.T, say func(w http.ResponseWriter, r *http.Request, request string)) (*wording.Writer, *atomic.Int64) {
 	t.Helper()
 	var calls atomic.Int64
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	memnet.ReplaceDefaultTransport(t)
+	url := memnet.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		calls.Add(1)
 		var body json.RawMessage
 		_ = json.NewDecoder(r.Body).Decode(&body)
 		say(w, r, string(body))
 	}))
-	writer, err := wording.New(wording.Config{URL: s.URL, Model: "small", Timeout: 500 * time.Millisecond})
+	writer, err := wording.New(wording.Config{URL: url, Model: "small"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
-		writer.Close()
-		s.Close()
-		http.DefaultTransport.(*http.Transport).CloseIdleConnections()
-		goleak.VerifyNone(t)
-	})
+	t.Cleanup(writer.Close)
 	return writer, &calls
 }
 
@@ -66,22 +61,24 @@ func follow(t *testing.T, a *wording.Answer) (sentences []string, ok bool) {
 }
 
 func TestAnAnswerComesInSentencesAndIsKept(t *testing.T) {
-	var asked string
-	w, calls := server(t, func(w http.ResponseWriter, _ *http.Request, request string) {
-		asked = request
-		pieces(w, `{"sentences": ["Since epoch 3 the model learns its rows by heart.", "Train for 3 epochs."]}`)
-	})
-	for range 2 {
-		if s, ok := follow(t, w.Word(findings)); !ok || len(s) != 2 {
-			t.Errorf("%v %v", s, ok)
+	synctest.Test(t, func(t *testing.T) {
+		var asked string
+		w, calls := server(t, func(w http.ResponseWriter, _ *http.Request, request string) {
+			asked = request
+			pieces(w, `{"sentences": ["Since epoch 3 the model learns its rows by heart.", "Train for 3 epochs."]}`)
+		})
+		for range 2 {
+			if s, ok := follow(t, w.Word(findings)); !ok || len(s) != 2 {
+				t.Errorf("%v %v", s, ok)
+			}
 		}
-	}
-	if calls.Load() != 1 {
-		t.Errorf("the model was asked %d times for the same findings", calls.Load())
-	}
-	if strings.Contains(asked, "ann@") || !strings.Contains(asked, "epoch 3") {
-		t.Errorf("the request has personal data or lacks the facts: %s", asked)
-	}
+		if calls.Load() != 1 {
+			t.Errorf("the model was asked %d times for the same findings", calls.Load())
+		}
+		if strings.Contains(asked, "ann@") || !strings.Contains(asked, "epoch 3") {
+			t.Errorf("the request has personal data or lacks the facts: %s", asked)
+		}
+	})
 }
 
 func TestMadeUpAnswersAreRefused(t *testing.T) {
@@ -96,10 +93,12 @@ func TestMadeUpAnswersAreRefused(t *testing.T) {
 		`{"sentences": ["The loss rises`,
 	} {
 		t.Run(answer, func(t *testing.T) {
-			w, _ := server(t, func(w http.ResponseWriter, _ *http.Request, _ string) { pieces(w, answer) })
-			if s, ok := follow(t, w.Word(findings)); ok {
-				t.Errorf("accepted %v", s)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				w, _ := server(t, func(w http.ResponseWriter, _ *http.Request, _ string) { pieces(w, answer) })
+				if s, ok := follow(t, w.Word(findings)); ok {
+					t.Errorf("accepted %v", s)
+				}
+			})
 		})
 	}
 }
@@ -112,24 +111,26 @@ func TestADeadOrSlowServerIsLeftAlone(t *testing.T) {
 		"slow": func(_ http.ResponseWriter, r *http.Request, _ string) { <-r.Context().Done() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, calls := server(t, say)
-			for i := range 5 {
-				began := time.Now()
-				a := w.Word([]api.AdviceFinding{{Message: fmt.Sprint("finding ", i)}})
-				if time.Since(began) > 100*time.Millisecond {
-					t.Error("the caller had to wait")
+			synctest.Test(t, func(t *testing.T) {
+				w, calls := server(t, say)
+				for i := range 5 {
+					began := time.Now()
+					a := w.Word([]api.AdviceFinding{{Message: fmt.Sprint("finding ", i)}})
+					if time.Since(began) > 0 {
+						t.Error("the caller had to wait")
+					}
+					if a == nil {
+						break
+					}
+					if _, ok := follow(t, a); ok {
+						t.Error("an answer without a server")
+					}
+					synctest.Wait()
 				}
-				if a == nil {
-					break
+				if n := calls.Load(); n != 3 {
+					t.Errorf("%d requests, want 3 before the pause", n)
 				}
-				if _, ok := follow(t, a); ok {
-					t.Error("an answer without a server")
-				}
-				time.Sleep(10 * time.Millisecond)
-			}
-			if n := calls.Load(); n != 3 {
-				t.Errorf("%d requests, want 3 before the pause", n)
-			}
+			})
 		})
 	}
 }
