@@ -169,7 +169,7 @@ var soleImporters = map[string][]string{
 	"gonum.org/v1/plot":                   {"trainer/stage/export"},
 	"github.com/grafana":                  {"deploy/grafana"},
 	"go.opentelemetry.io/otel":            {"tracing"},
-	"google.golang.org/grpc":              {"trainer/inference"},
+	"google.golang.org/grpc":              {"trainer/inference", "test/memnet"},
 	"github.com/spf13/cobra":              {"cli", "cmd"},
 	"github.com/prometheus/client_golang": {"controlplane", "nodeagent/exporter"},
 	"aead.dev/minisign":                   {"release"},
