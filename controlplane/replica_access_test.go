@@ -17,8 +17,6 @@ import (
 // of no revocation, so it answers nothing any more, and accepts no data.
 func TestAReadReplicaKnowsWhoHasAccess(t *testing.T) {
 	t.Parallel()
-	// A member that looks for another one by gossip goes on after it is closed, until its time is over.
-	t.Cleanup(func() { time.Sleep(3 * time.Second) })
 	store := startStore(t, t.TempDir())
 	defer store.Close()
 	first := open(t, withStore(t, store))
