@@ -19,8 +19,8 @@ const (
 	arrival = time.Hour
 	// memory is how long the store keeps a file that nothing refers to: a day, and until the next sweep.
 	memory = 26 * time.Hour
-	// leastBytes is what a file or part counts at least. It bounds the size of the ledger.
-	leastBytes = 4 << 10
+	// maxEntries limits the files and parts in the ledger for one workspace, however small they are.
+	maxEntries = 50_000
 )
 
 // Room is what the replicated state says about a workspace.
@@ -61,14 +61,11 @@ type entry struct {
 }
 
 func (e entry) bytes() int64 {
-	if e.artifact.Bucket == "" {
-		return e.artifact.Size // a stream, of which there are no more than connections
-	}
 	inParts := int64(0)
 	for _, size := range e.parts {
-		inParts += max(size, leastBytes)
+		inParts += size
 	}
-	return max(e.artifact.Size, inParts, leastBytes)
+	return max(e.artifact.Size, inParts)
 }
 
 // Reserve makes room for files, and for these parts of each. Repeating it takes no more room. It
@@ -110,9 +107,11 @@ func (l *Ledger) reserve(workspace string, files []api.Artifact, parts []api.Upl
 		}
 	}
 	var doubtful []api.Artifact
+	entries := 0
 	for f, e := range have {
+		entries += 1 + len(e.parts)
 		// Present does not see parts, so they count until the sweep has removed them.
-		due := e.arrived || now.Sub(e.at) > arrival && len(e.parts) == 0 && e.artifact.Bucket != ""
+		due := e.arrived || now.Sub(e.at) > arrival && len(e.parts) == 0 && e.artifact.Bucket != "" // a stream has no bucket
 		if _, again := wanted[f]; again || room.Known[f.key] || due && absent[f] {
 			continue
 		}
@@ -120,7 +119,7 @@ func (l *Ledger) reserve(workspace string, files []api.Artifact, parts []api.Upl
 			doubtful = append(doubtful, e.artifact)
 		}
 	}
-	if need > 0 && room.Used+reserved+need > room.Allowed {
+	if need > 0 && room.Used+reserved+need > room.Allowed || len(wanted) > 0 && entries > maxEntries {
 		return doubtful, &FullError{room.Allowed, room.Used, reserved}
 	}
 	if l.files == nil {

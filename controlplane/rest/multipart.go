@@ -165,7 +165,11 @@ func (s *Server) linkParts(ctx context.Context, f multipartFile) (api.Multipart,
 	}
 	for _, p := range f.parts {
 		var err error
-		if p.URL, err = s.Objects.PresignPart(f.paid.links(ctx, p.Size), f.file.Bucket, f.file.Key, f.uploadID, p); err != nil {
+		p.URL, err = s.Objects.PresignPart(f.paid.links(ctx, p.Size), f.file.Bucket, f.file.Key, f.uploadID, p)
+		if errors.Is(err, artifacts.ErrNoUpload) {
+			return m, fault("upload_id", "is not the ID of an upload")
+		}
+		if err != nil {
 			return m, err
 		}
 		m.Parts = append(m.Parts, p)

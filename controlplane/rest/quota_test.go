@@ -1,8 +1,7 @@
 package rest_test
 
 import (
-	"crypto/sha256"
-	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/client"
+	"github.com/tunemesh/tunemesh/api/transfer"
 )
 
 // withQuota returns an editor of the workspace teal, which has room for one model from weights, but not for two.
@@ -121,6 +121,31 @@ func TestQuotaCannotBeEvadedWithAWrongSize(t *testing.T) {
 	}
 }
 
+func TestQuotaCannotBeEvadedWithAWrongSizeOfAPart(t *testing.T) {
+	mesh, _ := withQuota(t)
+	files := weights("in parts")
+	data := files["model.safetensors"]
+	step := func(name string, m api.ModelMultipart) (out api.Multipart) {
+		t.Helper()
+		m.Files, m.File = list(files), "model.safetensors"
+		body, _ := json.Marshal(m)
+		status, text := mesh.read(t, "POST", "/api/v1/models/parts/"+name, mesh.tokens["teal"], string(body))
+		if err := json.Unmarshal([]byte(text), &out); err != nil || status != http.StatusOK {
+			t.Fatalf("%s: %d %s", name, status, text)
+		}
+		return out
+	}
+	id := step("multipart", api.ModelMultipart{}).UploadID
+	for _, size := range []int{1, len(data)} {
+		part := api.UploadPart{Number: 1, Size: int64(size), SHA256: sum([]byte(data))}
+		link := step("multipart/links", api.ModelMultipart{UploadID: id, Parts: []api.UploadPart{part}}).Parts[0].URL
+		if status := putSealed(t, api.Artifact{URL: link, SHA256: part.SHA256}, data); (status == http.StatusOK) != (size == len(data)) {
+			t.Errorf("%d bytes to a link for %d: status %d", len(data), size, status)
+		}
+	}
+	step("multipart/complete", api.ModelMultipart{UploadID: id})
+}
+
 // putSealed sends data to a link once. The status is 0 if the store hangs up.
 func putSealed(t *testing.T, to api.Artifact, data string) int {
 	t.Helper()
@@ -128,9 +153,9 @@ func putSealed(t *testing.T, to api.Artifact, data string) int {
 	if err != nil {
 		t.Fatal(err)
 	}
-	raw := sha256.Sum256([]byte(data))
-	req.Header.Set("X-Amz-Checksum-Sha256", base64.StdEncoding.EncodeToString(raw[:]))
-	req.Header.Set("X-Amz-Meta-Sha256", to.SHA256)
+	if err := transfer.Seal(req, to.SHA256); err != nil {
+		t.Fatal(err)
+	}
 	resp, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Do(req)
 	if err != nil {
 		return 0
