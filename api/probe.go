@@ -16,7 +16,7 @@ type StoreProbe struct {
 	DeleteURL string `json:"delete_url"`
 	// ExpiresAt is when the URLs expire. The control plane deletes leftover objects later.
 	ExpiresAt time.Time `json:"expires_at"`
-	// MaxBytes is the maximum size of the object.
+	// MaxBytes is the size of the object. PutURL accepts no other.
 	MaxBytes int64 `json:"max_bytes"`
 	// Time is the server's time, which is more precise than the Date header.
 	Time time.Time `json:"time"`

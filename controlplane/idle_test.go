@@ -5,16 +5,19 @@ package controlplane_test
 import (
 	"bufio"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/tunemesh/tunemesh/controlplane"
+	"github.com/tunemesh/tunemesh/test/freeport"
 )
 
 // openWithFiles starts a server that believes that it may open only so many files. Tests that call it cannot be parallel.
@@ -37,7 +40,8 @@ func TestIdleConnectionsCannotUseUpTheServersFiles(t *testing.T) {
 	for _, plain := range []bool{false, true} {
 		t.Run(fmt.Sprint("plain HTTP ", plain), func(t *testing.T) {
 			c := config(t, t.TempDir())
-			c.HTTPAddr, c.GossipAddr, c.PlainHTTP, c.ElectionTimeout = freeAddr(t), freeAddr(t), plain, 100*time.Millisecond
+			c.HTTPAddr, c.GossipAddr = fmt.Sprint("127.0.0.1:", freeport.Reserve(t)), fmt.Sprint("127.0.0.1:", freeport.Reserve(t))
+			c.PlainHTTP, c.ElectionTimeout = plain, 100*time.Millisecond
 			s := openWithFiles(t, c, files)
 			defer s.Close()
 			token, err := s.AdminToken()
@@ -83,6 +87,11 @@ func TestIdleConnectionsCannotUseUpTheServersFiles(t *testing.T) {
 				floods["for Raft"] = func() net.Conn { return dial(c.RaftAddr, false, "") }
 			}
 			for what, connect := range floods {
+				// Gossip and Raft end a silent connection after seconds anyway. The first one, to the API, has two
+				// minutes, so its end shows that the others count.
+				first, resp := ask("/healthz")
+				defer first.Close()
+				_, _ = io.Copy(io.Discard, resp.Body)
 				var held atomic.Int32
 				for range flood {
 					conn := connect()
@@ -90,10 +99,14 @@ func TestIdleConnectionsCannotUseUpTheServersFiles(t *testing.T) {
 					held.Add(1)
 					go func() { _, _ = io.Copy(io.Discard, conn); held.Add(-1) }()
 				}
-				for deadline := time.Now().Add(1500 * time.Millisecond); held.Load() > files/4; time.Sleep(5 * time.Millisecond) {
-					if time.Now().After(deadline) { // sooner than any timeout of the server
-						t.Errorf("the server holds %d of %d connections that are silent %s", held.Load(), flood, what)
-						break
+				deadline := time.Now().Add(20 * time.Second)
+				_ = first.SetReadDeadline(deadline)
+				if _, err := first.Read(make([]byte, 1)); errors.Is(err, os.ErrDeadlineExceeded) {
+					t.Fatalf("the oldest connection stays, although %d are silent %s", flood, what)
+				}
+				for ; held.Load() > files/4; time.Sleep(5 * time.Millisecond) {
+					if time.Now().After(deadline) {
+						t.Fatalf("the server holds %d of %d connections that are silent %s", held.Load(), flood, what)
 					}
 				}
 			}

@@ -26,13 +26,13 @@ const (
 	probeAbandoned = time.Hour
 	// probesPerSweep limits how many abandoned probes one call deletes.
 	probesPerSweep = 100
-	// probeBytes is the largest object that a probe should write.
-	probeBytes = 1 << 20
+	// ProbeBytes is the size of the object that a probe writes.
+	ProbeBytes = 1 << 20
 )
 
 // Probe returns URLs to write, read and delete one object. It also deletes abandoned probes.
 func (s *Store) Probe(ctx context.Context, id string, now time.Time) (api.StoreProbe, error) {
-	p := api.StoreProbe{ID: id, Bucket: api.BucketArtifacts, Key: ProbePrefix + id, ExpiresAt: now.Add(probeTime).UTC(), MaxBytes: probeBytes, Time: now.UTC()}
+	p := api.StoreProbe{ID: id, Bucket: api.BucketArtifacts, Key: ProbePrefix + id, ExpiresAt: now.Add(probeTime).UTC(), MaxBytes: ProbeBytes, Time: now.UTC()}
 	var err error
 	if p.PutURL, err = presignUpload(ctx, s.signer, p.Bucket, p.Key, probeTime, url.Values{}, ""); err != nil {
 		return p, err

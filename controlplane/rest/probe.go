@@ -6,6 +6,7 @@ import (
 	"github.com/oklog/ulid/v2"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/controlplane/artifacts"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 )
 
@@ -14,7 +15,8 @@ func (s *Server) probeRoutes() {
 }
 
 func (s *Server) probeStore(ctx context.Context, _ *struct{}) (*one[api.StoreProbe], error) {
-	p, err := s.Objects.Probe(ctx, ulid.Make().String(), s.Clock())
+	// A probe counts for no quota, so its link must not accept gigabytes.
+	p, err := s.Objects.Probe(artifacts.WithLinkSize(ctx, artifacts.ProbeBytes), ulid.Make().String(), s.Clock())
 	if err != nil {
 		return nil, err
 	}

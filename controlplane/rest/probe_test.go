@@ -37,11 +37,12 @@ func TestAProbeCanBeWrittenReadAndDeletedWithItsURLs(t *testing.T) {
 		if err != nil {
 			t.Fatalf("as %s: %v", role, err)
 		}
-		if status, _ := useLink(t, http.MethodPut, p.PutURL, "hello"); status != 200 {
+		hello := strings.Repeat("h", int(p.MaxBytes))
+		if status, _ := useLink(t, http.MethodPut, p.PutURL, hello); status != 200 {
 			t.Fatalf("PUT: %d", status)
 		}
-		if status, got := useLink(t, http.MethodGet, p.GetURL, ""); status != 200 || got != "hello" {
-			t.Fatalf("GET: %d %q", status, got)
+		if status, got := useLink(t, http.MethodGet, p.GetURL, ""); status != 200 || got != hello {
+			t.Fatalf("GET: %d %.100q", status, got)
 		}
 		if status, _ := useLink(t, http.MethodPut, p.GetURL, "no"); status != http.StatusForbidden {
 			t.Errorf("a link to read writes: %d", status)
@@ -67,7 +68,7 @@ func TestLeftoverProbesAreDeleted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if status, _ := useLink(t, http.MethodPut, p.PutURL, "left behind"); status != 200 {
+	if status, _ := useLink(t, http.MethodPut, p.PutURL, strings.Repeat("l", int(p.MaxBytes))); status != 200 {
 		t.Fatal(status)
 	}
 	for _, c := range []struct {

@@ -146,6 +146,17 @@ func TestQuotaCannotBeEvadedWithAWrongSizeOfAPart(t *testing.T) {
 	step("multipart/complete", api.ModelMultipart{UploadID: id})
 }
 
+func TestQuotaCannotBeEvadedWithAProbe(t *testing.T) {
+	_, editor := withQuota(t)
+	p, err := editor.StoreProbe(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if putSealed(t, api.Artifact{URL: p.PutURL}, strings.Repeat("x", int(p.MaxBytes)+1)) == http.StatusOK {
+		t.Errorf("the link of a probe accepts more than %d bytes", p.MaxBytes)
+	}
+}
+
 // putSealed sends data to a link once. The status is 0 if the store hangs up.
 func putSealed(t *testing.T, to api.Artifact, data string) int {
 	t.Helper()
