@@ -76,7 +76,8 @@ func TestIdleConnectionsCannotUseUpTheServersFiles(t *testing.T) {
 			var streamEnded atomic.Bool
 			go func() { _, _ = io.Copy(io.Discard, events.Body); streamEnded.Store(true) }()
 
-			const slowBody = "POST /api/v1/auth/session HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 99\r\n\r\n{"
+			const slowBody = "POST /api/v1/auth/session HTTP/1.1\r\nHost: localhost\r\n" +
+				"Content-Type: application/json\r\nContent-Length: 99\r\n\r\n{"
 			floods := map[string]func() net.Conn{
 				"after a request": func() net.Conn { return dial(c.HTTPAddr, !plain, "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n") },
 

@@ -43,7 +43,8 @@ func (m *mesh) effortOf(t *testing.T, role api.Role, method, path, body string) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	req.Header = http.Header{"Authorization": {"Bearer " + m.tokens[role]}, "Content-Type": {"application/json"}, "Content-Encoding": {"gzip"}}
+	req.Header = http.Header{"Content-Type": {"application/json"}, "Content-Encoding": {"gzip"}}
+	req.Header.Set("Authorization", "Bearer "+m.tokens[role])
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	began := cpuTime(t)
@@ -64,7 +65,8 @@ func TestASmallRequestCostsLittle(t *testing.T) {
 	long := strings.Repeat("x", 900_000)
 	job := func(config, rest string) string { return `{"dataset_id":"x","config":{` + config + `}` + rest + `}` }
 	stages := func(key string, n int) string {
-		return `,"pipeline":{"stages":[{"name":"a"}],"` + key + `":[` + several(n, `{"name":"s#","kind":"training","config":{"seed":1}}`) + `]}`
+		return `,"pipeline":{"stages":[{"name":"a"}],"` + key + `":[` +
+			several(n, `{"name":"s#","kind":"training","config":{"seed":1}}`) + `]}`
 	}
 	file := func(name string) string { return `{"files":[{"name":"` + name + `","size":1,"sha256":"x"}]}` }
 	// Reading a body of the largest size is the measure, because machines and the race detector differ.
@@ -72,7 +74,8 @@ func TestASmallRequestCostsLittle(t *testing.T) {
 	for _, c := range []struct{ what, path, body string }{
 		{"a long name of a setting", "/api/v1/jobs", job(`"`+long+`":1`, "")},
 		{"a long name of a field", "/api/v1/jobs", `{"` + long + `":1}`},
-		{"a long name with many members", "/api/v1/plans", job(`"`+long[:100_000]+`":{`+several(5000, `"#":1`)+`}`, `,"pipeline":{"stages":[{"name":"a","command":["x"]}]}`)},
+		{"a long name with many members", "/api/v1/plans", job(`"`+long[:100_000]+`":{`+several(5000, `"#":1`)+`}`,
+			`,"pipeline":{"stages":[{"name":"a","command":["x"]}]}`)},
 		{"many unknown fields", "/api/v1/jobs", `{` + several(9000, `"`+long[:90]+`#":1`) + `}`},
 		{"many unknown parameters", "/api/v1/jobs?" + strings.ReplaceAll(several(7000, "p#=1"), ",", "&"), "{}"},
 		{"a long value in an error", "/api/v1/jobs", job(`"task":"`+long[:150_000]+`"`, "")},
@@ -103,7 +106,8 @@ func TestACurveThatIsNamedTwiceIsSentOnce(t *testing.T) {
 	agent := m.client(api.RoleNode)
 	a := assigned(t, m, agent)
 	body := `{"first_seq":1,"events":[{"type":"metric","step":1,"loss":1}]}`
-	if status := m.status(t, "POST", fmt.Sprintf("/agent/v1/attempts/%d/events", a.Fence), m.tokens[api.RoleNode], body); status != http.StatusOK {
+	events := fmt.Sprintf("/agent/v1/attempts/%d/events", a.Fence)
+	if status := m.status(t, "POST", events, m.tokens[api.RoleNode], body); status != http.StatusOK {
 		t.Fatal(status)
 	}
 	_, text := m.read(t, "GET", "/api/v1/metrics?job="+several(50, a.JobID)+"&name="+several(50, "loss"), m.tokens[api.RoleViewer], "")

@@ -20,7 +20,8 @@ func withQuota(t *testing.T) (*mesh, *client.Client) {
 	t.Helper()
 	m := newMesh(t)
 	m.fill(t)
-	if status, text := m.read(t, "PATCH", "/api/v1/workspaces/teal/quota", m.tokens[api.RoleAdmin], `{"storage_bytes":150000}`); status != 200 {
+	status, text := m.read(t, "PATCH", "/api/v1/workspaces/teal/quota", m.tokens[api.RoleAdmin], `{"storage_bytes":150000}`)
+	if status != 200 {
 		t.Fatalf("%d %s", status, text)
 	}
 	m.tokens["teal"] = m.in(t, "teal", api.RoleUser)
@@ -66,7 +67,8 @@ func TestQuotaCountsSharedModels(t *testing.T) {
 	if err := sendModel(t, admin, "two", "quota 2"); err != nil {
 		t.Errorf("an admin of the mesh: %v", err)
 	}
-	wantOverQuota(t, "files that are in the store already", second(editor.CreateModel(t.Context(), "two", api.ModelManifest{Architecture: "x", Files: list(weights("quota 2"))})))
+	manifest := api.ModelManifest{Architecture: "x", Files: list(weights("quota 2"))}
+	wantOverQuota(t, "files that are in the store already", second(editor.CreateModel(t.Context(), "two", manifest)))
 	if _, err := admin.DeleteModel(t.Context(), "one", api.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +94,8 @@ func TestQuotaCountsUploadsThatAreNeverCompleted(t *testing.T) {
 	}
 	parts := `,"upload_id":"u","parts":[` + several(9, `{"number":1#,"size":10000,"sha256":"`+sum(nil)+`"}`) + `]`
 	for step, body := range map[string]string{"multipart": files(1 << 30), "multipart/links": files(10_000) + parts} {
-		if status, text := m.read(t, "POST", "/api/v1/models/big/"+step, m.tokens["teal"], `{"file":"model.safetensors",`+body+`}`); status != 403 {
+		status, text := m.read(t, "POST", "/api/v1/models/big/"+step, m.tokens["teal"], `{"file":"model.safetensors",`+body+`}`)
+		if status != 403 {
 			t.Errorf("%s: %d %.200s", step, status, text)
 		}
 	}

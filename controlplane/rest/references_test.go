@@ -55,11 +55,13 @@ func TestAJobCannotNameWhatAnotherWorkspaceHas(t *testing.T) {
 			for _, path := range []string{"/api/v1/jobs", "/api/v1/plans"} {
 				var answers [2]string
 				for i, id := range ids {
-					status, text := m.read(t, "POST", path, m.tokens[role], `{"dataset_id":"`+d.ID+`",`+strings.ReplaceAll(spec, "ID", id)+"}")
+					body := `{"dataset_id":"` + d.ID + `",` + strings.ReplaceAll(spec, "ID", id) + "}"
+					status, text := m.read(t, "POST", path, m.tokens[role], body)
 					answers[i] = fmt.Sprint(status, " ", strings.ReplaceAll(text, id, "ID"))
 				}
 				if answers[0] != answers[1] || !strings.HasPrefix(answers[0], "422") {
-					t.Errorf("%s %s as %s\n  of another workspace: %.200s\n  that never existed:   %.200s", path, spec, role, answers[0], answers[1])
+					t.Errorf("%s %s as %s\n  of another workspace: %.200s\n  that never existed:   %.200s",
+						path, spec, role, answers[0], answers[1])
 				}
 			}
 		}
@@ -80,7 +82,8 @@ func TestAnAssignmentHasNothingOfAnotherWorkspace(t *testing.T) {
 	p := anyEngine("training", "inference")
 	config := json.RawMessage(`{"inference":{"job":"` + tunedInBlue + `"},"training":{"init_adapter":"` + tunedInBlue + `"}}`)
 	const id = "job_01JD00000000000000000TH1EF"
-	m.apply(t, state.CreateJob{Spec: api.JobSpec{ID: id, Workspace: "teal", Config: config}, Pipeline: p, Model: modelName, At: time.Now().UTC()})
+	spec := api.JobSpec{ID: id, Workspace: "teal", Config: config}
+	m.apply(t, state.CreateJob{Spec: spec, Pipeline: p, Model: modelName, At: time.Now().UTC()})
 	seen := map[string]bool{}
 	for index := uint64(0); len(seen) < 2; {
 		set, err := agent.Assignments(t.Context(), nodeName, index, 20*time.Second)

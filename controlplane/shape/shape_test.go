@@ -36,7 +36,8 @@ func TestShortenKeepsTheAdvice(t *testing.T) {
 	fault := api.FieldError{Field: "task", Message: "is " + strings.Repeat("ä", 10_000) + ", want chat"}
 	p := Shorten(api.Problem{Detail: "invalid fields", Errors: slices.Repeat([]api.FieldError{fault}, MaxErrors+1)})
 	got := p.Errors[0].Message
-	if len(p.Errors) != MaxErrors || !strings.Contains(p.Detail, "only the first") || len(got) > maxText || !strings.HasSuffix(got, "ä, want chat") {
+	if len(p.Errors) != MaxErrors || !strings.Contains(p.Detail, "only the first") ||
+		len(got) > maxText || !strings.HasSuffix(got, "ä, want chat") {
 		t.Errorf("%s, %d errors: %s", p.Detail, len(p.Errors), got)
 	}
 }
