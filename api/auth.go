@@ -39,10 +39,13 @@ type Token struct {
 	// UsedBy lists those that did.
 	MaxUses int      `json:"max_uses,omitempty"`
 	UsedBy  []string `json:"used_by,omitempty"`
-	// Kind is empty for tokens that people and programs keep. Parent is the token that a session
-	// or a sign-in code was made with; it ends with its parent.
+	// Kind is empty for tokens that people and programs keep. Parent is the token that this one
+	// was made with; it ends with its parent.
 	Kind   TokenKind `json:"kind,omitempty"`
 	Parent string    `json:"parent,omitempty"`
+	// IssuedBy is the account of the admin who made an invitation, or who used one of their tokens to
+	// make a token that belongs to nobody. It ends when this account is no longer an enabled admin.
+	IssuedBy string `json:"issued_by,omitempty"`
 	// UserID is the account that the token belongs to. It is empty for nodes, for servers, and for
 	// tokens that an admin made for a program. A token never grants more than its user may do.
 	UserID string `json:"user_id,omitempty"`

@@ -17,6 +17,10 @@ type LoginRequest struct {
 	Client string `json:"client,omitempty" maxLength:"128" doc:"what signs in, for the list of sessions" example:"tunemesh on laptop"`
 }
 
+// DeviceHeader carries Login.Device from an earlier login. Wrong passwords of others do not slow down a
+// request that has it.
+const DeviceHeader = "Tunemesh-Device"
+
 // Login is an access token and what to get the next one with. Programs send the access token as a
 // bearer token.
 type Login struct {
@@ -25,6 +29,8 @@ type Login struct {
 	ExpiresIn int    `json:"expires_in" doc:"seconds until the token expires" example:"600"`
 	// RefreshToken is empty in the answer to a refresh: the old one stays valid.
 	RefreshToken string `json:"refresh_token,omitempty" doc:"keep it secret; POST /api/v1/auth/refresh returns a new access token for it"`
+	// Device grants no access, and stays valid after a logout.
+	Device string `json:"device,omitempty" doc:"send it with the next login in the header Tunemesh-Device, so that others cannot lock you out"`
 	// CA identifies the cluster if it has its own certificate authority; see JoinToken.
 	CA []byte `json:"ca,omitempty" doc:"SHA-256 of the public key of the cluster's CA"`
 }

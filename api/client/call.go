@@ -164,6 +164,9 @@ func (c *Client) request(ctx context.Context, method, path string, query url.Val
 	}
 	req.Header.Set("User-Agent", c.userAgent)
 	req.Header.Set("Accept", "application/json")
+	if c.device != "" {
+		req.Header.Set(api.DeviceHeader, c.device)
+	}
 	if token := *c.token.Load(); token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}

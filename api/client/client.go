@@ -33,6 +33,8 @@ type Config struct {
 	Workspace string
 	// UserAgent is the User-Agent header.
 	UserAgent string
+	// Device is api.Login.Device from an earlier login to these servers, or empty.
+	Device string
 	// Retries is how often a failed call is repeated. The default is 6, which takes about ten
 	// seconds; an election takes one to two. A negative value disables retries.
 	Retries int
@@ -67,6 +69,7 @@ type Client struct {
 	invalid     error // error in the configuration, if any
 	http        *http.Client
 	userAgent   string
+	device      string
 	workspace   string
 	retries     int
 	callTimeout time.Duration
@@ -79,6 +82,7 @@ type Client struct {
 // its calls.
 func New(c Config) *Client {
 	out := &Client{http: c.HTTP, userAgent: c.UserAgent, workspace: c.Workspace, retries: c.Retries, callTimeout: c.CallTimeout, waiting: c.Waiting, renewing: make(chan struct{}, 1)}
+	out.device = c.Device
 	token, err := api.ParseToken(c.Token)
 	if err != nil {
 		out.invalid = fmt.Errorf("client: %w", err)

@@ -27,13 +27,19 @@ const (
 // and processors. The zero value is not usable; see NewPasswords.
 type Passwords struct {
 	// Memory is what a new hash takes, in KiB.
-	Memory uint32
-	slots  chan struct{}
+	Memory   uint32
+	slots    chan struct{}
+	reserved chan struct{} // nil, except after Reserve
 }
 
 // NewPasswords returns a Passwords that uses half of the processors.
 func NewPasswords() *Passwords {
 	return &Passwords{Memory: argonMemory, slots: make(chan struct{}, min(max(1, runtime.NumCPU()/2), 8))}
+}
+
+// Reserve returns a Passwords that shares the capacity of p, and can hash one more password when p is busy.
+func (p *Passwords) Reserve() *Passwords {
+	return &Passwords{Memory: p.Memory, slots: p.slots, reserved: make(chan struct{}, 1)}
 }
 
 // Hash returns the hash of a password in PHC format.
@@ -71,6 +77,8 @@ func (p *Passwords) sum(ctx context.Context, password string, h phc) ([]byte, er
 	select {
 	case p.slots <- struct{}{}:
 		defer func() { <-p.slots }()
+	case p.reserved <- struct{}{}:
+		defer func() { <-p.reserved }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}

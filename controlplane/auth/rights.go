@@ -43,3 +43,25 @@ func EffectiveRole(accounts Accounts, t api.Token) (api.Role, error) {
 	}
 	return t.Role, nil
 }
+
+// GrantedRole returns the role that a caller's token was created with: the most that it can ever have.
+// The role in the caller is its EffectiveRole.
+func GrantedRole(tokens Tokens, caller api.Token) api.Role {
+	if t, err := tokens.Token(caller.ID); err == nil {
+		return t.Role
+	}
+	return caller.Role
+}
+
+// Origin returns what a session or a sign-in code goes back to: an API token, or the session of somebody
+// who has signed in. The origin of these is the token itself.
+func Origin(tokens Tokens, t api.Token) api.Token {
+	for t.Kind != "" && t.Parent != "" {
+		parent, err := tokens.Token(t.Parent)
+		if err != nil { // it was revoked a moment ago
+			return api.Token{ID: t.Parent}
+		}
+		t = parent
+	}
+	return t
+}

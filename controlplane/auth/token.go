@@ -79,6 +79,11 @@ func Authenticate(tokens Tokens, token string) (api.Token, error) {
 		return api.Token{}, err
 	}
 	t.Hash = nil
+	if t.Parent != "" { // it may have been recorded a moment after its parent was revoked
+		if _, err := tokens.Token(t.Parent); err != nil {
+			return api.Token{}, fmt.Errorf("%w: the token that it was made with has ended", ErrBadToken)
+		}
+	}
 	if t.UserID == "" {
 		return t, nil
 	}

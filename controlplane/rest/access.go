@@ -41,16 +41,17 @@ func rightsOf(v state.View, t api.Token) rights {
 		out.everywhere = true
 		return out
 	}
+	most := auth.GrantedRole(v, t)
+	if t.Workspace != "" && most == api.RoleAdmin {
+		most = api.RoleUser // a token for one workspace works in it, and does not manage it
+	}
 	for _, w := range v.Workspaces() {
 		if t.Workspace != "" && t.Workspace != w.Name {
 			continue
 		}
 		role := roleIn(w, user)
-		if role != "" && !t.Role.Allows(api.RoleUser) {
-			role = t.Role // a token to read does not change anything
-		}
-		if t.Workspace != "" && role.Allows(api.RoleUser) {
-			role = api.RoleUser // a token for one workspace works in it, and does not manage it
+		if role.Allows(most) {
+			role = most
 		}
 		if role != "" {
 			out.roles[w.Name] = role
@@ -199,13 +200,18 @@ func homeOf(v state.View, u *url.URL) (string, bool) {
 // s.whole, in the files that test/rules lists.
 type notHere struct{}
 
-// scopedRaft refuses the commands that would change what the caller's view does not have.
+// scopedRaft refuses the commands that would change what the caller's view does not have, and those of
+// callers who have lost their access since the request began.
 type scopedRaft struct {
 	Raft
-	view func(context.Context) state.View
+	view    func(context.Context) state.View
+	allowed func(context.Context) error
 }
 
 func (r scopedRaft) Apply(ctx context.Context, c state.Command) (state.Result, error) {
+	if err := r.allowed(ctx); err != nil {
+		return state.Result{}, err
+	}
 	if err := r.view(ctx).Permits(c); err != nil {
 		return state.Result{}, err
 	}

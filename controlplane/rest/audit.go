@@ -119,7 +119,7 @@ func (s *Server) setCaller(e *api.AuditEvent, t api.Token) {
 		u, _ := s.accounts().User(t.UserID)
 		e.Name = cmp.Or(u.Email, t.UserID)
 	}
-	if t.Parent != "" {
+	if t.Kind != "" && t.Parent != "" {
 		e.TokenID = t.Parent
 	}
 }

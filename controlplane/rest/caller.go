@@ -74,6 +74,23 @@ func (s *Server) mayStay(ctx context.Context) error {
 	return nil
 }
 
+// stillAllowed returns an error if the token of a person or a program was revoked, or has lost its role,
+// since the request began. Tokens are checked before the body is read, and a sender can hold that back.
+func (s *Server) stillAllowed(ctx context.Context) error {
+	caller := auth.Caller(ctx)
+	if !caller.Role.Allows(api.RoleViewer) {
+		return nil
+	}
+	t, err := s.accounts().Token(caller.ID)
+	if err == nil {
+		t.Role, err = auth.EffectiveRole(s.accounts(), t)
+	}
+	if err != nil || !t.Role.Allows(caller.Role) {
+		return problem(http.StatusUnauthorized, api.ProblemUnauthorized, "your access has ended or changed during this request")
+	}
+	return nil
+}
+
 // openStream counts a stream until end is called. It fails if the caller has too many.
 func (s *Server) openStream(r *http.Request) (end func(), err error) {
 	caller, c := auth.Caller(r.Context()).ID, &s.streamsOf

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"net/http"
-	"net/netip"
 	"strings"
 	"sync"
 	"time"
@@ -34,7 +33,8 @@ type devices struct {
 type device struct {
 	api.DeviceLogin
 	secret  string
-	site    netip.Prefix
+	site    string        // whose limit it counts for
+	known   bool          // whether the program has logged in before
 	decided chan struct{} // closed by the decision
 	session *newSession   // nil if it was refused
 }
@@ -61,7 +61,8 @@ func (s *Server) startDevice(ctx context.Context, in *startDeviceIn) (*one[api.D
 		return s.startAtProvider(ctx)
 	}
 	now := s.Clock().UTC()
-	d := &device{secret: rand.Text(), site: auth.Site(in.address), decided: make(chan struct{})}
+	d := &device{secret: rand.Text(), decided: make(chan struct{})}
+	d.site, d.known = s.anonymous(in.Sender)
 	d.DeviceLogin = api.DeviceLogin{UserCode: userCode(), Client: in.Body.Client, Address: in.address.String(), ExpiresAt: now.Add(deviceTime)}
 	if !s.logins.devices.add(d, now) {
 		return nil, problem(http.StatusTooManyRequests, api.ProblemTooMany, "too many programs wait for an approval: try again in a few minutes")
@@ -102,7 +103,7 @@ func (l *devices) add(d *device, now time.Time) bool {
 			same++
 		}
 	}
-	if len(l.all) >= maxDevices || same >= maxSiteDevices {
+	if len(l.all) >= maxDevices && !d.known || same >= maxSiteDevices {
 		return false
 	}
 	l.all[d.UserCode] = d
@@ -141,11 +142,14 @@ func (l *devices) remove(d *device) bool {
 	return had
 }
 
-type finishDeviceIn struct{ Body api.DeviceWait }
+type finishDeviceIn struct {
+	Sender
+	Body api.DeviceWait
+}
 
 func (s *Server) finishDevice(ctx context.Context, in *finishDeviceIn) (*one[api.Login], error) {
 	if rest, ok := strings.CutPrefix(in.Body.DeviceCode, providerDevice); ok {
-		return s.finishAtProvider(ctx, rest, in.Body.Client)
+		return s.finishAtProvider(ctx, in.Sender, rest, in.Body.Client)
 	}
 	code, secret, _ := strings.Cut(in.Body.DeviceCode, ".")
 	d := s.logins.devices.find(code, s.Clock())
@@ -166,7 +170,7 @@ func (s *Server) finishDevice(ctx context.Context, in *finishDeviceIn) (*one[api
 	if !s.logins.devices.remove(d) || d.session == nil {
 		return nil, problem(http.StatusForbidden, api.ProblemForbidden, "the login was refused in the browser")
 	}
-	return s.openLogin(ctx, *d.session)
+	return s.openLogin(ctx, in.Sender, *d.session)
 }
 
 type deviceIn struct {
@@ -214,15 +218,17 @@ func (s *Server) decideDevice(ctx context.Context, in *decideDeviceIn) (*one[api
 // token, and ends with it.
 func (s *Server) derived(caller api.Token, kind api.TokenKind, client string) newSession {
 	if caller.UserID != "" && caller.Kind != "" && caller.Parent == "" {
-		return s.sessionOf(api.User{ID: caller.UserID}, kind, client)
+		session := s.sessionOf(api.User{ID: caller.UserID}, kind, client)
+		session.by = caller.ID
+		return session
 	}
 	now := s.Clock().UTC()
-	secret, t := auth.NewToken(caller.Name, caller.Role, now)
-	t.Kind, t.Parent, t.UserID, t.Workspace = kind, parentOf(caller), caller.UserID, caller.Workspace
+	secret, t := auth.NewToken(caller.Name, auth.GrantedRole(s.accounts(), caller), now)
+	t.Kind, t.Parent, t.UserID, t.Workspace = kind, auth.Origin(s.accounts(), caller).ID, caller.UserID, caller.Workspace
 	length := sessionTime
 	if kind == api.TokenLogin {
 		length = loginTime
 	}
 	t.ExpiresAt = s.untilParentExpires(t.Parent, now.Add(length))
-	return newSession{secret: secret, Token: t}
+	return newSession{secret: secret, by: caller.ID, Token: t}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/ed25519"
+	"crypto/rand"
 	"encoding/base64"
 	"errors"
 	"math"
@@ -34,12 +35,17 @@ const (
 // logins checks passwords and keeps the programs that wait for an approval.
 type logins struct {
 	passwords *auth.Passwords
+	reserved  *auth.Passwords // for known devices, so that they do not wait behind strangers
+	spareKey  string          // signs marks as long as the cluster has no keys
 	guesses   auth.Guesses
 	devices   devices
 	provider  openid.Client
 }
 
-func newLogins() *logins { return &logins{passwords: auth.NewPasswords()} }
+func newLogins() *logins {
+	passwords := auth.NewPasswords()
+	return &logins{passwords: passwords, reserved: passwords.Reserve(), spareKey: rand.Text()}
+}
 
 func (s *Server) loginRoutes() {
 	created := func(o *huma.Operation) {
@@ -62,12 +68,19 @@ func (s *Server) loginRoutes() {
 func (s *Server) accounts() *state.Store { return s.whole }
 
 // Sender is who sent a request. It is exported for huma, like ReadParams.
-type Sender struct{ address netip.Addr }
+type Sender struct {
+	address netip.Addr
+	marks   string // see auth.Marks
+}
+
+func senderOf(r *http.Request) Sender {
+	return Sender{callerAddress(r), r.Header.Get(api.DeviceHeader)}
+}
 
 // Resolve implements huma.Resolver.
 func (c *Sender) Resolve(ctx huma.Context) []error {
 	r, _ := humago.Unwrap(ctx)
-	c.address = callerAddress(r)
+	*c = senderOf(r)
 	return nil
 }
 
@@ -88,31 +101,51 @@ type loginIn struct {
 }
 
 func (s *Server) login(ctx context.Context, in *loginIn) (*one[api.Login], error) {
-	user, err := s.checkPassword(ctx, in.Body.Email, in.Body.Password, in.address)
+	session, err := s.passwordSession(ctx, in.Sender, in.Body, api.TokenLogin)
 	if err != nil {
 		return nil, err
 	}
-	return s.openLogin(ctx, s.sessionOf(user, api.TokenLogin, in.Body.Client))
+	return s.openLogin(ctx, in.Sender, session)
 }
 
-// checkPassword returns the user with an e-mail address and a password.
-func (s *Server) checkPassword(ctx context.Context, email, password string, from netip.Addr) (api.User, error) {
-	right, wait := s.logins.guesses.Try(email, from, time.Now())
+// passwordSession returns a session for the user with an e-mail address and a password.
+func (s *Server) passwordSession(ctx context.Context, from Sender, r api.LoginRequest, kind api.TokenKind) (newSession, error) {
+	user, hash, err := s.checkPassword(ctx, r.Email, r.Password, from)
+	session := s.sessionOf(user, kind, r.Client)
+	session.credentials = state.Credentials(user.Email, hash)
+	return session, err
+}
+
+// checkPassword returns the user with an e-mail address and a password, and the hash that it matched.
+func (s *Server) checkPassword(ctx context.Context, email, password string, from Sender) (api.User, string, error) {
+	user, hash, err := s.accounts().UserByEmail(email)
+	if err != nil && !errors.Is(err, state.ErrNotFound) {
+		return api.User{}, "", err
+	}
+	device, known := s.marks().Find(from.marks, user.ID)
+	if caller := auth.Caller(ctx); caller.UserID != "" && caller.UserID == user.ID { // they change their password
+		device, known = auth.Device{UserID: user.ID, ID: caller.ID, Current: true}, true
+	}
+	var right func()
+	var wait time.Duration
+	passwords := s.logins.passwords
+	if known {
+		passwords = s.logins.reserved
+		right, wait = s.logins.guesses.TryKnown(device, time.Now())
+	} else {
+		right, wait = s.logins.guesses.Try(email, from.address, time.Now())
+	}
 	if wait > 0 {
 		p := problem(http.StatusTooManyRequests, api.ProblemTooMany, "too many wrong passwords: wait %d seconds", int(math.Ceil(wait.Seconds())))
 		p.wait = wait
-		return api.User{}, p
-	}
-	user, hash, err := s.accounts().UserByEmail(email)
-	if err != nil && !errors.Is(err, state.ErrNotFound) {
-		return api.User{}, err
+		return api.User{}, "", p
 	}
 	ctx, cancel := context.WithTimeout(ctx, hashWait)
 	defer cancel()
-	same, err := s.logins.passwords.Verify(ctx, hash, password)
+	same, err := passwords.Verify(ctx, hash, password)
 	if err != nil {
 		right()
-		return api.User{}, err
+		return api.User{}, "", err
 	}
 	if !same {
 		if by := state.Actor(ctx); by != nil && user.ID != "" {
@@ -120,13 +153,13 @@ func (s *Server) checkPassword(ctx context.Context, email, password string, from
 		}
 		p := problem(http.StatusUnauthorized, api.ProblemUnauthorized, "the e-mail address or the password is wrong")
 		p.Hint = "if you have forgotten the password, ask an admin of the mesh for a link to choose a new one"
-		return api.User{}, p
+		return api.User{}, "", p
 	}
 	right()
 	if user.Disabled {
-		return api.User{}, disabled()
+		return api.User{}, "", disabled()
 	}
-	return user, nil
+	return user, hash, nil
 }
 
 func disabled() error {
@@ -139,6 +172,8 @@ func disabled() error {
 type newSession struct {
 	secret string
 	code   string // id of the sign-in code that it uses up, or empty
+	// What allowed it; see state.OpenSession.
+	by, credentials string
 	api.Token
 }
 
@@ -158,12 +193,14 @@ func (s *Server) openSession(ctx context.Context, session newSession) error {
 	if by := state.Actor(ctx); by != nil {
 		s.setCaller(by, session.Token)
 	}
-	_, err := s.Raft.Apply(ctx, state.OpenSession{Session: session.Token, Code: session.code, At: session.CreatedAt})
+	_, err := s.Raft.Apply(ctx, state.OpenSession{
+		Session: session.Token, Code: session.code, By: session.by, Credentials: session.credentials, At: session.CreatedAt,
+	})
 	return err
 }
 
 // openLogin records the session of a program and returns its first access token.
-func (s *Server) openLogin(ctx context.Context, session newSession) (*one[api.Login], error) {
+func (s *Server) openLogin(ctx context.Context, from Sender, session newSession) (*one[api.Login], error) {
 	if err := s.openSession(ctx, session); err != nil {
 		return nil, err
 	}
@@ -171,7 +208,7 @@ func (s *Server) openLogin(ctx context.Context, session newSession) (*one[api.Lo
 	if err != nil {
 		return nil, err
 	}
-	out.RefreshToken = session.secret
+	out.RefreshToken, out.Device = session.secret, s.marked(from, session.Token)
 	if s.Cluster != nil {
 		out.CA = s.Cluster.Pin()
 	}

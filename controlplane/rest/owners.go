@@ -52,33 +52,37 @@ func mayCreate(ctx context.Context, r api.TokenRequest) error {
 // madeWith returns the id of the API token from which the caller has their access, also if they opened
 // a session with it. It is empty for somebody who has signed in.
 func (s *Server) madeWith(caller api.Token) string {
-	for t := caller; ; {
-		if t.Kind == "" {
-			return t.ID
-		}
-		if t.Parent == "" {
-			return ""
-		}
-		parent, err := s.accounts().Token(t.Parent)
-		if err != nil { // it was revoked a moment ago
-			return t.Parent
-		}
-		t = parent
+	if origin := auth.Origin(s.accounts(), caller); origin.Kind == "" {
+		return origin.ID
 	}
+	return ""
 }
 
 // own makes a new token belong to the caller's account, unless it is for a machine or a program. A
-// token that was made with another token ends with it.
+// token that was made with another token ends with it, whatever it is for.
 func (s *Server) own(ctx context.Context, r api.TokenRequest, t *api.Token) {
 	caller := auth.Caller(ctx)
-	if caller.UserID == "" || r.Program || r.Role == api.RoleNode || r.Role == api.RoleServer || r.Role == api.RoleMetrics {
-		return
+	t.Parent = s.madeWith(caller)
+	personal := caller.UserID != "" && !r.Program && r.Role.Allows(api.RoleViewer)
+	switch {
+	case personal:
+		t.UserID, t.Workspace = caller.UserID, caller.Workspace
+	case t.Parent != "":
+		t.IssuedBy = caller.UserID
 	}
-	t.UserID, t.Workspace, t.Parent = caller.UserID, caller.Workspace, s.madeWith(caller)
 }
 
-// sees reports whether the caller may see and revoke a token.
-func sees(ctx context.Context, t api.Token) bool {
+// tokensInReach returns a function that reports whether the caller may see and revoke a token or a
+// session. An API token reaches itself and what was made with it, but not the rest of its user's.
+func (s *Server) tokensInReach(ctx context.Context) func(api.Token) bool {
 	caller := auth.Caller(ctx)
-	return caller.Role.Allows(api.RoleAdmin) || caller.UserID != "" && caller.UserID == t.UserID
+	own := func(t api.Token) bool { return caller.UserID != "" && caller.UserID == t.UserID }
+	if caller.Role.Allows(api.RoleAdmin) {
+		return func(api.Token) bool { return true }
+	}
+	if token := s.madeWith(caller); token != "" {
+		made := s.accounts().TokensEndingWith(token)
+		return func(t api.Token) bool { return own(t) && made[t.ID] }
+	}
+	return own
 }

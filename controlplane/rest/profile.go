@@ -44,9 +44,15 @@ func (s *Server) profile(ctx context.Context, _ *struct{}) (*one[api.Profile], e
 	if err != nil {
 		return nil, err
 	}
-	out := api.Profile{User: u, Memberships: append([]api.Membership{}, s.accounts().Memberships(u.ID)...), Sessions: []api.Token{}}
+	out := api.Profile{User: u, Memberships: []api.Membership{}, Sessions: []api.Token{}}
+	view, sees := s.view(ctx), s.tokensInReach(ctx)
+	for _, m := range s.accounts().Memberships(u.ID) {
+		if view.Sees(m.Workspace) {
+			out.Memberships = append(out.Memberships, m)
+		}
+	}
 	for _, t := range s.accounts().TokensOf(u.ID) {
-		if isSession(t) && !t.Expired(s.Clock()) {
+		if isSession(t) && sees(t) && !t.Expired(s.Clock()) {
 			t.Hash = nil
 			out.Sessions = append(out.Sessions, t)
 		}
@@ -70,12 +76,13 @@ func (s *Server) changeProfile(ctx context.Context, in *changeProfileIn) (*one[a
 	if err != nil {
 		return nil, err
 	}
-	command := state.ChangeUser{ID: u.ID, Name: trimmed(in.Body.Name), KeepSession: auth.Caller(ctx).ID, At: s.Clock().UTC()}
+	command := s.changeOf(u)
+	command.Name, command.KeepSession = trimmed(in.Body.Name), auth.Caller(ctx).ID
 	if in.Body.Password != nil {
 		if !slices.Contains(u.SignsInWith, api.WithPassword) {
 			return nil, problem(http.StatusConflict, api.ProblemConflict, "your account has no password: you sign in with the OpenID provider")
 		}
-		if _, err := s.checkPassword(ctx, u.Email, in.Body.CurrentPassword, in.address); err != nil {
+		if _, _, err := s.checkPassword(ctx, u.Email, in.Body.CurrentPassword, in.Sender); err != nil {
 			return nil, wrongCurrent(err)
 		}
 		hash, err := s.hashPassword(ctx, *in.Body.Password, u.Email)

@@ -153,7 +153,8 @@ func (s *Server) accountOf(ctx context.Context, person openid.Person) (api.User,
 		return user, out
 	}
 	now := s.Clock().UTC()
-	command := state.CreateUser{Identity: &identity, User: api.User{ID: newID("user_"), Email: person.Email, Name: person.Name, Admin: granted.admin, CreatedAt: now}}
+	command := state.CreateUser{Identity: &identity, EndStale: true}
+	command.User = api.User{ID: newID("user_"), Email: person.Email, Name: person.Name, Admin: granted.admin, CreatedAt: now}
 	for _, m := range granted.memberships {
 		if m.Role != "" {
 			command.Memberships = append(command.Memberships, m)
@@ -201,7 +202,7 @@ func (s *Server) grants(rules []api.GroupRule, groups []string) grants {
 
 // regrant gives a user the rights that the rules say now. What no rule is about stays.
 func (s *Server) regrant(ctx context.Context, user api.User, granted grants) (api.User, error) {
-	command := state.ChangeUser{ID: user.ID, At: s.Clock().UTC()}
+	command := s.changeOf(user)
 	have := s.accounts().Memberships(user.ID)
 	for _, want := range granted.memberships {
 		i := slices.IndexFunc(have, func(m api.Membership) bool { return m.Workspace == want.Workspace })
@@ -241,8 +242,9 @@ func (s *Server) connectProvider(ctx context.Context, in *connectIn) (*one[api.U
 	if err != nil {
 		return nil, err
 	}
-	identity := state.Identity{Issuer: person.Issuer, Subject: person.Subject}
-	if _, err := s.Raft.Apply(ctx, state.ChangeUser{ID: user.ID, Identity: &identity, At: s.Clock().UTC()}); err != nil {
+	command := s.changeOf(user)
+	command.Identity, command.KeepSession = &state.Identity{Issuer: person.Issuer, Subject: person.Subject}, auth.Caller(ctx).ID
+	if _, err := s.Raft.Apply(ctx, command); err != nil {
 		return nil, err
 	}
 	user, err = s.accounts().User(user.ID)
@@ -260,7 +262,7 @@ func (s *Server) startAtProvider(ctx context.Context) (*one[api.DeviceCode], err
 	return &one[api.DeviceCode]{out}, s.fromProvider(err)
 }
 
-func (s *Server) finishAtProvider(ctx context.Context, code, client string) (*one[api.Login], error) {
+func (s *Server) finishAtProvider(ctx context.Context, from Sender, code, client string) (*one[api.Login], error) {
 	p, err := s.accounts().Provider()
 	if err != nil {
 		return nil, err
@@ -278,5 +280,5 @@ func (s *Server) finishAtProvider(ctx context.Context, code, client string) (*on
 	if err != nil {
 		return nil, err
 	}
-	return s.openLogin(ctx, s.sessionOf(user, api.TokenLogin, client))
+	return s.openLogin(ctx, from, s.sessionOf(user, api.TokenLogin, client))
 }

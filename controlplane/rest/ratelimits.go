@@ -83,12 +83,15 @@ func (s *Server) payer(r *http.Request) (who string, limited bool) {
 		return "", false // also if its credential has expired: it must be able to renew it
 	}
 	if err != nil || token.Expired(s.Clock()) {
-		return auth.Site(callerAddress(r)).String(), true
+		who, _ = s.anonymous(senderOf(r))
+		return who, true
 	}
 	// All sessions of a token share its account, and its freedom.
+	token = auth.Origin(s.whole, token)
 	unlimited := token.Unlimited
-	if parent, err := s.whole.Token(token.Parent); err == nil {
-		token, unlimited = parent, unlimited || parent.Unlimited
+	if unlimited && token.UserID != "" { // only admins have such tokens, and only while they are admins
+		user, _ := s.whole.User(token.UserID)
+		unlimited = user.Admin
 	}
 	if unlimited || token.Role == api.RoleServer || token.Role == api.RoleMetrics {
 		return "", false

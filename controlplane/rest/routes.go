@@ -121,6 +121,11 @@ func add[I, O any](s *Server, role api.Role, o huma.Operation, handle func(conte
 	// readBody has read the body and checked its size.
 	o.MaxBodyBytes, o.BodyReadTimeout = -1, -1
 	huma.Register(s.document(o.Path), o, func(ctx context.Context, in *I) (*O, error) {
+		if o.Method != http.MethodGet { // the body may have taken long
+			if err := s.stillAllowed(ctx); err != nil {
+				return nil, s.asProblem(err)
+			}
+		}
 		out, err := handle(ctx, in)
 		if err != nil {
 			return nil, s.asProblem(err)

@@ -200,7 +200,7 @@ func New(c Config) (*Server, error) {
 		return nil, errors.New("rest: Raft, Store, Dispatch, Events and Objects are required")
 	}
 	s := &Server{Config: c.withDefaults(), whole: c.Store, mux: http.NewServeMux(), rules: auth.Rules{}, chunks: newChunkCache(), challenges: newChallenges(), seals: newSeals(), logins: newLogins(), running: newProgress(), curves: newCurveCache()}
-	s.Raft = scopedRaft{c.Raft, s.view}
+	s.Raft = scopedRaft{c.Raft, s.view, s.stillAllowed}
 	if c.Leader != nil {
 		s.Dispatch = &mirror{leader: c.Leader, store: c.Store, progress: s.running, log: s.Log}
 	}

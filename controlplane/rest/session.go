@@ -45,7 +45,7 @@ type signInIn struct {
 }
 
 type sessionOut struct {
-	SetCookie http.Cookie `header:"Set-Cookie"`
+	SetCookie []http.Cookie `header:"Set-Cookie"`
 	Body      api.Session
 }
 
@@ -64,13 +64,14 @@ func (s *Server) signIn(ctx context.Context, in *signInIn) (*sessionOut, error) 
 		if err != nil {
 			return nil, err
 		}
-		return s.openBrowserSession(ctx, in.Origin, s.sessionOf(user, api.TokenSession, browserName))
+		return s.openBrowserSession(ctx, in.Sender, in.Origin, s.sessionOf(user, api.TokenSession, browserName))
 	case in.Body.Code == "" && in.Body.Token == "":
-		user, err := s.checkPassword(ctx, in.Body.Email, in.Body.Password, in.address)
+		r := api.LoginRequest{Email: in.Body.Email, Password: in.Body.Password, Client: browserName}
+		session, err := s.passwordSession(ctx, in.Sender, r, api.TokenSession)
 		if err != nil {
 			return nil, err
 		}
-		return s.openBrowserSession(ctx, in.Origin, s.sessionOf(user, api.TokenSession, browserName))
+		return s.openBrowserSession(ctx, in.Sender, in.Origin, session)
 	}
 	return s.signInWithToken(ctx, in)
 }
@@ -97,11 +98,11 @@ func (s *Server) signInWithToken(ctx context.Context, in *signInIn) (*sessionOut
 	if byCode {
 		session.code = caller.ID
 	}
-	return s.openBrowserSession(ctx, in.Origin, session)
+	return s.openBrowserSession(ctx, in.Sender, in.Origin, session)
 }
 
-// openBrowserSession records a session and sets its cookie.
-func (s *Server) openBrowserSession(ctx context.Context, origin string, session newSession) (*sessionOut, error) {
+// openBrowserSession records a session and sets its cookie, and one that marks the browser as known.
+func (s *Server) openBrowserSession(ctx context.Context, from Sender, origin string, session newSession) (*sessionOut, error) {
 	if err := s.openSession(ctx, session); err != nil {
 		return nil, err
 	}
@@ -109,15 +110,12 @@ func (s *Server) openBrowserSession(ctx context.Context, origin string, session 
 	if err != nil {
 		return nil, err
 	}
-	return &sessionOut{SetCookie: cookieFor(origin, session.secret, session.ExpiresAt), Body: s.asSession(shown)}, nil
-}
-
-// parentOf returns the token that a session of the caller depends on.
-func parentOf(caller api.Token) string {
-	if caller.Parent != "" {
-		return caller.Parent
+	out := &sessionOut{Body: s.asSession(shown)}
+	if marks := s.marked(from, session.Token); marks != "" {
+		out.SetCookie = append(out.SetCookie, cookieFor(markCookie, origin, marks, session.CreatedAt.Add(markTime)))
 	}
-	return caller.ID
+	out.SetCookie = append(out.SetCookie, cookieFor(cookieName, origin, session.secret, session.ExpiresAt))
+	return out, nil
 }
 
 // untilParentExpires returns a time of expiry that is not after that of the parent. The zero time stands
@@ -157,13 +155,13 @@ func (s *Server) signOut(ctx context.Context, in *signOutIn) (*signOutOut, error
 	if _, err := s.Raft.Apply(ctx, state.RevokeToken{ID: caller.ID}); err != nil {
 		return nil, err
 	}
-	return &signOutOut{SetCookie: cookieFor(in.Origin, "", time.Unix(1, 0))}, nil
+	return &signOutOut{SetCookie: cookieFor(cookieName, in.Origin, "", time.Unix(1, 0))}, nil
 }
 
 func (s *Server) createSignInCode(ctx context.Context, _ *struct{}) (*one[api.SignInCode], error) {
 	caller, now := auth.Caller(ctx), s.Clock().UTC()
-	secret, code := auth.NewToken(caller.Name, caller.Role, now)
-	code.Kind, code.Parent, code.UserID, code.Workspace = api.TokenCode, parentOf(caller), caller.UserID, caller.Workspace
+	secret, code := auth.NewToken(caller.Name, auth.GrantedRole(s.accounts(), caller), now)
+	code.Kind, code.Parent, code.UserID, code.Workspace = api.TokenCode, caller.ID, caller.UserID, caller.Workspace
 	code.ExpiresAt = s.untilParentExpires(code.Parent, now.Add(codeTime))
 	if _, err := s.Raft.Apply(ctx, state.CreateToken{Token: code}); err != nil {
 		return nil, err
@@ -171,24 +169,24 @@ func (s *Server) createSignInCode(ctx context.Context, _ *struct{}) (*one[api.Si
 	return &one[api.SignInCode]{api.SignInCode{Code: secret, ExpiresAt: code.ExpiresAt}}, nil
 }
 
-// cookieFor returns the cookie of a session for the page at an origin. Browsers do not separate
+// cookieFor returns a cookie for the page at an origin. Browsers do not separate
 // cookies by port, so the name contains it: two meshes on one machine keep their own sessions.
-func cookieFor(origin, secret string, expires time.Time) http.Cookie {
+func cookieFor(name, origin, secret string, expires time.Time) http.Cookie {
 	u, err := url.Parse(origin)
 	if err != nil {
 		u = &url.URL{}
 	}
 	return http.Cookie{
-		Name: cookieOf(u.Port()), Value: secret, Path: "/", Expires: expires,
+		Name: cookieOf(name, u.Port()), Value: secret, Path: "/", Expires: expires,
 		HttpOnly: true, Secure: u.Scheme == "https", SameSite: http.SameSiteStrictMode,
 	}
 }
 
-func cookieOf(port string) string {
+func cookieOf(name, port string) string {
 	if port == "" {
-		return cookieName
+		return name
 	}
-	return cookieName + "_" + port
+	return name + "_" + port
 }
 
 // sessionCookie returns the session of a request from a browser, or "". Behind a proxy, the port in
@@ -197,7 +195,7 @@ func sessionCookie(r *http.Request) string {
 	found := ""
 	port := (&url.URL{Host: r.Host}).Port()
 	for _, c := range r.Cookies() {
-		if c.Name == cookieOf(port) {
+		if c.Name == cookieOf(cookieName, port) {
 			return c.Value
 		}
 		if strings.HasPrefix(c.Name, cookieName) {
@@ -220,6 +218,7 @@ func (s *Server) fromBrowser(next http.Handler) http.Handler {
 				writeProblem(w, r, &p.Problem)
 				return
 			}
+			marksToHeader(r)
 			if secret := sessionCookie(r); secret != "" && r.Header.Get("Authorization") == "" {
 				r.Header.Set("Authorization", "Bearer "+secret)
 			}

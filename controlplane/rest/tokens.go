@@ -26,10 +26,10 @@ func (s *Server) tokenRoutes() {
 		o.DefaultStatus = http.StatusCreated
 	}), s.createToken)
 	add(s, api.RoleViewer, op("GET", "/api/v1/tokens", tagTokens, "list-tokens", "List tokens, newest first", tokenOrder.sorts, func(o *huma.Operation) {
-		o.Description = "Admins see all tokens, others their own."
+		o.Description = "Admins see all tokens, others their own. A user's token sees itself and those that were made with it."
 	}), s.listTokens)
 	add(s, api.RoleViewer, op("DELETE", "/api/v1/tokens/{id}", tagTokens, "revoke-token", "Revoke a token", func(o *huma.Operation) {
-		o.Description = "The last admin token cannot be revoked as long as no admin account could sign in."
+		o.Description = "What was made with the token ends too. The last admin token cannot be revoked as long as no admin account could sign in."
 	}), s.revokeToken)
 }
 
@@ -154,9 +154,10 @@ func (s *Server) listTokens(ctx context.Context, in *listTokensIn) (*listOut[api
 		return nil, err
 	}
 	var out []api.Token
+	sees := s.tokensInReach(ctx)
 	for _, t := range s.accounts().Tokens() {
 		t.Hash = nil
-		if t.NodeID == "" && t.Kind == "" && sees(ctx, t) { // credentials of nodes and sessions are not listed
+		if t.NodeID == "" && t.Kind == "" && sees(t) { // credentials of nodes and sessions are not listed
 			out = append(out, t)
 		}
 	}
@@ -167,12 +168,12 @@ func (s *Server) listTokens(ctx context.Context, in *listTokensIn) (*listOut[api
 
 func (s *Server) revokeToken(ctx context.Context, in *idIn) (*done, error) {
 	t, err := s.accounts().Token(in.ID)
-	if err != nil || !sees(ctx, t) {
+	if err != nil || !s.tokensInReach(ctx)(t) {
 		return nil, notFound("there is no token %q", in.ID)
 	}
 	if t.NodeID != "" {
 		return nil, problem(http.StatusConflict, api.ProblemConflict, "%s is the credential of node %s: reject or remove the node instead", t.ID, t.NodeID)
 	}
-	_, err = s.Raft.Apply(ctx, state.RevokeToken{ID: in.ID, KeepAdmin: true})
+	_, err = s.Raft.Apply(ctx, state.RevokeToken{ID: in.ID, KeepAdmin: true, Heir: s.madeWith(auth.Caller(ctx))})
 	return nil, err
 }

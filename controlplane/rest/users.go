@@ -94,6 +94,7 @@ func (s *Server) createUser(ctx context.Context, in *createUserIn) (*one[api.Use
 	r := in.Body
 	now := s.Clock().UTC()
 	command := state.CreateUser{User: api.User{ID: newID("user_"), Name: strings.TrimSpace(r.Name), Admin: r.Admin, CreatedAt: now}, Memberships: r.Memberships}
+	command.EndStale = true
 	if hasKey(in.Key) {
 		sum := sha256.Sum256([]byte("tunemesh user\x00" + auth.Caller(ctx).ID + "\x00" + in.Key))
 		command.User.ID = "user_" + tokenText.EncodeToString(sum[:])[:12]
@@ -111,7 +112,7 @@ func (s *Server) createUser(ctx context.Context, in *createUserIn) (*one[api.Use
 	if r.Password != "" {
 		command.Password, err = s.hashPassword(ctx, r.Password, command.User.Email)
 	} else {
-		out.Invitation, command.Invitation = s.invitation(command.User.ID)
+		out.Invitation, command.Invitation = s.invitation(ctx, command.User.ID)
 	}
 	if err != nil {
 		return nil, err
@@ -124,10 +125,13 @@ func (s *Server) createUser(ctx context.Context, in *createUserIn) (*one[api.Use
 }
 
 // invitation returns a new invitation for a user, and its record.
-func (s *Server) invitation(userID string) (*api.Invitation, *api.Token) {
+func (s *Server) invitation(ctx context.Context, userID string) (*api.Invitation, *api.Token) {
 	now := s.Clock().UTC()
 	secret, t := auth.NewToken("invitation", api.RoleViewer, now)
 	t.Kind, t.UserID, t.ExpiresAt = api.TokenInvite, userID, now.Add(inviteTime)
+	// Whoever makes a link can use it too, so it must not outlast their own access.
+	t.Parent, t.IssuedBy = s.madeWith(auth.Caller(ctx)), auth.Caller(ctx).UserID
+	t.ExpiresAt = s.untilParentExpires(t.Parent, t.ExpiresAt)
 	return &api.Invitation{Code: secret, ExpiresAt: t.ExpiresAt}, &t
 }
 
@@ -162,6 +166,11 @@ func (s *Server) getUser(ctx context.Context, in *readID) (*one[api.User], error
 	return &one[api.User]{u}, err
 }
 
+// changeOf returns the command to which a handler adds its changes of an account.
+func (s *Server) changeOf(u api.User) state.ChangeUser {
+	return state.ChangeUser{ID: u.ID, EndStale: true, At: s.Clock().UTC()}
+}
+
 type changeUserIn struct {
 	ID   string `path:"id" maxLength:"256"`
 	Body api.UserChange
@@ -173,7 +182,11 @@ func (s *Server) changeUser(ctx context.Context, in *changeUserIn) (*one[api.Use
 		return nil, err
 	}
 	c := in.Body
-	command := state.ChangeUser{ID: u.ID, Name: trimmed(c.Name), Admin: c.Admin, Disabled: c.Disabled, At: s.Clock().UTC()}
+	command := s.changeOf(u)
+	command.Name, command.Admin, command.Disabled = trimmed(c.Name), c.Admin, c.Disabled
+	if caller := auth.Caller(ctx); caller.UserID == u.ID && c.Password == nil && c.Disabled == nil {
+		command.KeepSession = auth.Origin(s.accounts(), caller).ID // admins who change their own address stay signed in
+	}
 	if c.Email != nil {
 		if *c.Email, err = checkedEmail(*c.Email); err != nil {
 			return nil, err
@@ -222,8 +235,10 @@ func (s *Server) inviteUser(ctx context.Context, in *idIn) (*one[api.Invitation]
 	if u.Disabled {
 		return nil, problem(http.StatusConflict, api.ProblemConflict, "the account of %s is disabled: enable it first", cmp.Or(u.Email, u.ID))
 	}
-	out, token := s.invitation(u.ID)
-	if _, err := s.Raft.Apply(ctx, state.ChangeUser{ID: u.ID, Invitation: token, At: s.Clock().UTC()}); err != nil {
+	out, token := s.invitation(ctx, u.ID)
+	command := s.changeOf(u)
+	command.Invitation = token
+	if _, err := s.Raft.Apply(ctx, command); err != nil {
 		return nil, err
 	}
 	return &one[api.Invitation]{*out}, nil
@@ -236,7 +251,7 @@ func (s *Server) invited(code string) (api.User, string, error) {
 		u, err := s.accounts().User(t.UserID)
 		return u, t.ID, err
 	}
-	p := problem(http.StatusUnauthorized, api.ProblemUnauthorized, "this invitation has expired or was already used")
+	p := problem(http.StatusUnauthorized, api.ProblemUnauthorized, "this invitation has expired or was already used, or is out of date")
 	p.Hint = "ask an admin of the mesh for a new link; they get it with `tunemesh user invite`"
 	return api.User{}, "", p
 }
@@ -252,6 +267,7 @@ func (s *Server) getInvitation(_ context.Context, in *invitationIn) (*one[api.In
 }
 
 type acceptIn struct {
+	Sender
 	Origin string `header:"Origin"`
 	Body   api.Acceptance
 }
@@ -261,7 +277,8 @@ func (s *Server) acceptInvitation(ctx context.Context, in *acceptIn) (*sessionOu
 	if err != nil {
 		return nil, err
 	}
-	command := state.ChangeUser{ID: u.ID, Code: invitation, At: s.Clock().UTC()}
+	command := s.changeOf(u)
+	command.Code = invitation
 	if in.Body.Provider != nil {
 		return s.acceptWithProvider(ctx, u, command, in)
 	}
@@ -281,7 +298,7 @@ func (s *Server) acceptInvitation(ctx context.Context, in *acceptIn) (*sessionOu
 		return nil, err
 	}
 	command.Password = &hash
-	return s.accept(ctx, u, command, in.Origin)
+	return s.accept(ctx, u, command, in)
 }
 
 // acceptWithProvider connects an invited account with a login at the OpenID provider.
@@ -297,10 +314,10 @@ func (s *Server) acceptWithProvider(ctx context.Context, u api.User, command sta
 	if u.Name == "" {
 		command.Name = &person.Name
 	}
-	return s.accept(ctx, u, command, in.Origin)
+	return s.accept(ctx, u, command, in)
 }
 
-func (s *Server) accept(ctx context.Context, u api.User, command state.ChangeUser, origin string) (*sessionOut, error) {
+func (s *Server) accept(ctx context.Context, u api.User, command state.ChangeUser, in *acceptIn) (*sessionOut, error) {
 	if _, err := s.Raft.Apply(ctx, command); err != nil {
 		var domain *state.Error
 		if errors.As(err, &domain) && domain.Field == "code" { // somebody else was faster
@@ -308,5 +325,5 @@ func (s *Server) accept(ctx context.Context, u api.User, command state.ChangeUse
 		}
 		return nil, err
 	}
-	return s.openBrowserSession(ctx, origin, s.sessionOf(u, api.TokenSession, browserName))
+	return s.openBrowserSession(ctx, in.Sender, in.Origin, s.sessionOf(u, api.TokenSession, browserName))
 }

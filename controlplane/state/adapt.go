@@ -32,6 +32,7 @@ func (s *Store) AdaptTo(v View, index uint64) error {
 	m.keepSettings(restored)
 	m.copyRows(from, tableRevoked)
 	m.dropRevoked(from)
+	m.dropLinks()
 	m.keepUsers(from)
 	m.keepMembers(from)
 	m.copyRows(from, tableTokens)

@@ -90,6 +90,9 @@ func (c CreateToken) apply(m *mutation) (Result, error) {
 	if t.UserID != "" && first[userRow](m.txn, tableUsers, "id", t.UserID) == nil {
 		return Result{}, notFound("there is no user %q", t.UserID)
 	}
+	if t.IssuedBy != "" && !isEnabledAdmin(first[userRow](m.txn, tableUsers, "id", t.IssuedBy)) {
+		return Result{}, conflict("user %q is no longer an admin", t.IssuedBy)
+	}
 	t.Index = m.index
 	m.put(tableTokens, &t)
 	return Result{Created: true}, nil
@@ -100,8 +103,9 @@ func (c RevokeToken) apply(m *mutation) (Result, error) {
 	if t == nil {
 		return Result{}, notFound("there is no token %q", c.ID)
 	}
-	if c.KeepAdmin && opensMesh(t) && !m.adminCanSignIn("") && !m.otherAdminToken(c.ID) {
-		return Result{}, conflict("%s is the last admin token that does not expire, and no admin account could sign in: create another one first, or invite an admin with `tunemesh user invite --admin`", c.ID)
+	if c.KeepAdmin && opensMesh(t) && !m.adminCanSignIn("") && !m.otherAdminToken(c.ID) && !m.inherit(c.Heir, c.ID) {
+		return Result{}, conflict("%s is the last admin token that does not expire or end with another one, and no admin account could sign in: "+
+			"create another one and revoke this one with it, or invite an admin with `tunemesh user invite --admin`", c.ID)
 	}
 	m.revoke(t)
 	return Result{}, nil

@@ -223,6 +223,9 @@ type RevokeToken struct {
 	// KeepAdmin makes it a conflict to revoke the last admin token if no admin account could sign
 	// in. A token that expires does not count as another one.
 	KeepAdmin bool `json:"keep_admin,omitempty"`
+	// Heir is the token that asks for this. If it is an admin token that does not expire, it takes the
+	// place of the last one instead of ending with it.
+	Heir string `json:"heir,omitempty"`
 }
 
 // Server is one server of the control plane.

@@ -92,6 +92,8 @@ type (
 		Password string `json:"password,omitempty"`
 		// Identity is nil unless the user signs in with an OpenID provider.
 		Identity *Identity `json:"identity,omitempty"`
+		// Readdressed is set from a change of the e-mail address until the next invitation is accepted.
+		Readdressed bool `json:"readdressed,omitempty"`
 	}
 	// revokedRow remembers a token that was revoked or replaced, or a node that was removed, so
 	// that restoring an older snapshot does not bring it back.

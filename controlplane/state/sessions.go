@@ -11,8 +11,13 @@ import (
 type OpenSession struct {
 	Session api.Token `json:"session"`
 	// Code is the id of the sign-in code, or empty.
-	Code string    `json:"code,omitempty"`
-	At   time.Time `json:"at"`
+	Code string `json:"code,omitempty"`
+	// Time passes between the check of who may open a session and this command. By is the id of the token
+	// or session that allowed it, and Credentials are those that a password was checked against. If they
+	// are given, they must still be valid.
+	By          string    `json:"by,omitempty"`
+	Credentials string    `json:"credentials,omitempty"`
+	At          time.Time `json:"at"`
 }
 
 // Kind returns the name of the command in the log.
@@ -30,6 +35,9 @@ func (c OpenSession) apply(m *mutation) (Result, error) {
 		}
 		m.remove(tableTokens, code)
 	}
+	if c.By != "" && c.By != c.Code && first[api.Token](m.txn, tableTokens, "id", c.By) == nil {
+		return Result{}, conflict("the session or token that approved this login has ended: log in again")
+	}
 	if s.Parent != "" && first[api.Token](m.txn, tableTokens, "id", s.Parent) == nil {
 		return Result{}, invalid("token", "was revoked")
 	}
@@ -37,6 +45,9 @@ func (c OpenSession) apply(m *mutation) (Result, error) {
 		u := first[userRow](m.txn, tableUsers, "id", s.UserID)
 		if u == nil || u.Disabled {
 			return Result{}, conflict("this account is disabled")
+		}
+		if c.Credentials != "" && c.Credentials != Credentials(u.Email, u.Password) {
+			return Result{}, conflict("the password or the e-mail address has just changed: sign in again")
 		}
 		seen := *u
 		seen.SignedInAt, seen.Index = c.At, m.index

@@ -24,6 +24,8 @@ type CreateUser struct {
 	Memberships []api.Membership `json:"memberships,omitempty"`
 	// Invitation lets the user choose a password.
 	Invitation *api.Token `json:"invitation,omitempty"`
+	// EndStale ends the invitations that this command makes stale. See ChangeUser.
+	EndStale bool `json:"end_stale,omitempty"`
 }
 
 // ChangeUser changes an account. What is nil stays. A new password ends the user's sessions and
@@ -43,8 +45,11 @@ type ChangeUser struct {
 	// Code is the id of the invitation with which the user makes this change.
 	Code string `json:"code,omitempty"`
 	// KeepSession is the id of the session that made the change.
-	KeepSession string    `json:"keep_session,omitempty"`
-	At          time.Time `json:"at"`
+	KeepSession string `json:"keep_session,omitempty"`
+	// EndStale also ends what was issued for the account as it was before; see ends. Servers always set
+	// it. Older entries of the log lack it, and must give the same state as they did.
+	EndStale bool      `json:"end_stale,omitempty"`
+	At       time.Time `json:"at"`
 }
 
 // DeleteUser removes an account with its tokens and sessions. What the user has created stays.
@@ -71,13 +76,19 @@ func (c CreateUser) apply(m *mutation) (Result, error) {
 		}
 		row := userRow{User: c.User, Password: c.Password, Identity: c.Identity}
 		row.Index = m.index
+		firstAdmin := c.EndStale && m.isActiveAdmin(&row) && !m.adminCanSignIn("")
 		m.put(tableUsers, &row)
+		if firstAdmin {
+			m.dropOpenInvitations()
+		}
 		if err := m.setMemberships(c.User.ID, c.Memberships); err != nil {
 			return Result{}, err
 		}
 		created = true
 	case have.Email != c.User.Email || have.Password != "" || have.Identity != nil:
 		return Result{}, conflict("user %q already exists", c.User.ID)
+	case c.EndStale && have.Email != "": // without an address: each initial server prints its own link for the first admin
+		m.revokeOf(have.ID, func(t *api.Token) bool { return t.Kind == api.TokenInvite })
 	}
 	return Result{Created: created}, m.invite(c.User.ID, c.Invitation)
 }
@@ -86,6 +97,9 @@ func (c ChangeUser) apply(m *mutation) (Result, error) {
 	have := first[userRow](m.txn, tableUsers, "id", c.ID)
 	if have == nil {
 		return Result{}, notFound("there is no user %q", c.ID)
+	}
+	if c.EndStale && c.KeepSession != "" && first[api.Token](m.txn, tableTokens, "id", c.KeepSession) == nil {
+		return Result{}, conflict("your session has ended: sign in again")
 	}
 	if c.Code != "" {
 		code := first[api.Token](m.txn, tableTokens, "id", c.Code)
@@ -96,6 +110,12 @@ func (c ChangeUser) apply(m *mutation) (Result, error) {
 	}
 	row := *have
 	row.Index = m.index
+	if c.handsOver(have) {
+		row.Password, row.Identity, row.Readdressed = "", nil, false
+	}
+	if c.readdresses(have) && (have.Password != "" || have.Identity != nil) {
+		row.Readdressed = true
+	}
 	if c.Email != nil {
 		if err := m.freeEmail(*c.Email, c.ID); err != nil {
 			return Result{}, err
@@ -128,11 +148,9 @@ func (c ChangeUser) apply(m *mutation) (Result, error) {
 	if closed && m.isActiveAdmin(&row) {
 		m.dropOpenInvitations()
 	}
-	for _, t := range all[api.Token](m.txn, tableTokens, "user", c.ID) {
-		ends := t.Kind != "" && t.ID != c.KeepSession && (c.Password != nil || row.Disabled)
-		if ends || t.Kind == api.TokenInvite && c.Code != "" {
-			m.revoke(t)
-		}
+	m.revokeOf(c.ID, func(t *api.Token) bool { return c.ends(t, have, &row) })
+	if isEnabledAdmin(have) && !isEnabledAdmin(&row) {
+		m.revokeIssuedBy(c.ID)
 	}
 	if err := m.setMemberships(c.ID, c.Memberships); err != nil {
 		return Result{}, err
@@ -148,9 +166,8 @@ func (c DeleteUser) apply(m *mutation) (Result, error) {
 	if m.isLastAdmin(have) {
 		return Result{}, lastAdmin(have)
 	}
-	for _, t := range all[api.Token](m.txn, tableTokens, "user", c.ID) {
-		m.revoke(t)
-	}
+	m.revokeOf(c.ID, func(*api.Token) bool { return true })
+	m.revokeIssuedBy(c.ID)
 	var gone []api.Membership
 	for _, old := range memberships(m.txn, c.ID) {
 		gone = append(gone, api.Membership{Workspace: old.Workspace})
@@ -215,7 +232,7 @@ func (m *mutation) adminCanSignIn(except string) bool {
 }
 
 func (m *mutation) isActiveAdmin(u *userRow) bool {
-	if !u.Admin || u.Disabled {
+	if !isEnabledAdmin(u) {
 		return false
 	}
 	if u.Password != "" && u.Email != "" {
@@ -227,7 +244,23 @@ func (m *mutation) isActiveAdmin(u *userRow) bool {
 
 // opensMesh reports whether a token alone is enough to manage the mesh for good.
 func opensMesh(t *api.Token) bool {
-	return t.Role == api.RoleAdmin && t.Kind == "" && t.UserID == "" && t.ExpiresAt.IsZero()
+	return t.Role == api.RoleAdmin && t.Kind == "" && t.UserID == "" && t.Parent == "" && t.ExpiresAt.IsZero()
+}
+
+// inherit makes a token independent of the one that it was made with, if it can then replace the last
+// admin token. It reports whether it did.
+func (m *mutation) inherit(id, last string) bool {
+	t := first[api.Token](m.txn, tableTokens, "id", id)
+	if t == nil || id == last {
+		return false
+	}
+	heir := *t
+	heir.Parent, heir.IssuedBy, heir.Index = "", "", m.index
+	if !opensMesh(&heir) {
+		return false
+	}
+	m.put(tableTokens, &heir)
+	return true
 }
 
 func (m *mutation) otherAdminToken(id string) bool {

@@ -3676,6 +3676,8 @@ export interface components {
         Login: {
             /** @description SHA-256 of the public key of the cluster's CA */
             ca?: string;
+            /** @description send it with the next login in the header Tunemesh-Device, so that others cannot lock you out */
+            device?: string;
             /**
              * Format: int64
              * @description seconds until the token expires
@@ -5113,6 +5115,7 @@ export interface components {
             id: string;
             /** Format: int64 */
             index: number;
+            issued_by?: string;
             /** @enum {string} */
             kind?: "session" | "code" | "login" | "invite";
             /** Format: int64 */
