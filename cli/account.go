@@ -14,13 +14,17 @@ import (
 	"github.com/tunemesh/tunemesh/api/client"
 )
 
-// loginAccount logs in with an account, and puts the login into target.
-func (c *call) loginAccount(target *Context, f loginFlags) error {
+// loginAccount logs in with an account, and puts the login into target. It sends the mark of this
+// machine's last login, and returns the next one.
+func (c *call) loginAccount(target *Context, f loginFlags, marks deviceMarks) (string, error) {
 	ca, err := c.trust(*target, f.ca)
 	if err != nil {
-		return err
+		return "", err
 	}
-	m := client.New(client.Config{Servers: target.list(), CA: ca, HTTP: c.HTTP, Retries: -1, UserAgent: "tunemesh-cli/" + c.Version.Version})
+	m := client.New(client.Config{
+		Servers: target.list(), CA: ca, HTTP: c.HTTP, Retries: -1, UserAgent: "tunemesh-cli/" + c.Version.Version,
+		Device: marks.of(target.list()),
+	})
 	name := "tunemesh"
 	if host, err := os.Hostname(); err == nil {
 		name += " on " + host
@@ -32,10 +36,10 @@ func (c *call) loginAccount(target *Context, f loginFlags) error {
 		in, err = c.loginInBrowser(m, target.list()[0], name, f.provider)
 	}
 	if err != nil {
-		return err
+		return "", err
 	}
 	target.Token, target.Refresh = withCA(in.Token, ca), in.RefreshToken
-	return nil
+	return in.Device, nil
 }
 
 // withCA returns a token in the form that also identifies the cluster.

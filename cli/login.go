@@ -68,13 +68,14 @@ func (c *call) login(f loginFlags) error {
 	if err != nil {
 		return err
 	}
+	var mark string
 	given := c.token != "" || c.Getenv("TUNEMESH_TOKEN") != ""
 	switch in, terminal := c.terminal(); {
 	case f.email != "" || f.provider:
-		err = c.loginAccount(&target, f)
+		mark, err = c.loginAccount(&target, f, loadMarks(path))
 	case given:
 	case terminal && (target.Token == "" || !c.works(target)):
-		err = c.loginAccount(&target, f)
+		mark, err = c.loginAccount(&target, f, loadMarks(path))
 	case !terminal:
 		var token string
 		if token, err = readLine(in); token != "" {
@@ -93,6 +94,9 @@ func (c *call) login(f loginFlags) error {
 	others := c.otherServers(target)
 	target.Server = strings.Join(append(target.list(), others...), ",")
 	if err := SaveContext(path, target); err != nil {
+		return err
+	}
+	if err := saveMark(path, target.list(), mark); err != nil {
 		return err
 	}
 	if c.json {

@@ -203,8 +203,9 @@ func (a *app) tokenList() *cobra.Command {
 func (a *app) tokenRevoke() *cobra.Command {
 	return &cobra.Command{
 		Use: "revoke ID", Aliases: []string{"rm"},
-		Short:   "Revoke a token",
-		Long:    "Revoke a token. Nodes that joined with it remain; see tunemesh node reject and tunemesh node remove.\nWith --json: {\"revoked\": ID}.",
+		Short: "Revoke a token",
+		Long: "Revoke a token, and the tokens, sessions and invitations that were made with it.\n" +
+			"Nodes that joined with it remain; see tunemesh node reject and tunemesh node remove.\nWith --json: {\"revoked\": ID}.",
 		Example: `  tunemesh token revoke q7f3k2m5x4ab`,
 		Args:    exactArgs("ID"),
 		RunE: a.onCluster(func(c *call, m clusterMesh) error {
