@@ -57,6 +57,11 @@ security) #     every route against everybody; a rogue node, stage and web page;
     WorkspacesCannotSee ASessionStaysInItsWorkspace ForgedAccessTokens ATokenNeverExceeds GuessingIsSlowed AnAddressGivesNobody \
     EachUserHasItsOwn JobSubmissionsAndAI WrongTokens OneCaller ADeeplyNested TheAuditLog
   attack ./controlplane/dispatch AStageOnASilentNode
+  attack ./controlplane/rest AStaleInvitation AStaleLink AStaleHolder AStaleApproval AStaleRequest AGuessingStranger \
+    NoTokenOutlives NoSessionOutlives ATokenLacks
+  attack ./controlplane/state WhatAChangeOfAnAccount AStaleLogin AStalePassword AStaleLink
+  attack ./controlplane/auth ForgedMarks CollectedMarks
+  attack ./cli TheCommandLineStaysAKnown
   attack ./controlplane/state TheAuditLog EveryManipulation ARestoreContinues
   attack ./controlplane/audit ManyRefused
   attack ./nodeagent AStageReachesNothing
