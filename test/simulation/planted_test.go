@@ -12,6 +12,10 @@ import (
 
 // The checks must be able to fail. Each of these meshes has a planted bug, and a few seeds of a
 // suitable fault must find it. The same plans must find nothing without the bug.
+//
+// A seed does not decide the order of goroutines, so one chance per seed would be a matter of luck.
+// Each plan gives its bug several, and the first seed almost always finds it. If more are needed,
+// the faults or the clients have stopped reaching the bug: repair them instead of adding seeds.
 func TestPlantedBugsAreFound(t *testing.T) {
 	if os.Getenv("TUNEMESH_SIMULATION_SEEDS") == "" {
 		t.Skip("takes a minute: run make suite NAME=simulation")
@@ -24,13 +28,13 @@ func TestPlantedBugsAreFound(t *testing.T) {
 		want   []string      // one of these violations must be found
 	}{
 		{"a crash takes fsynced entries along", func() plant { return plant{forgottenEntries: 8} }, killAll, 15 * time.Second, []string{"I1", "I9"}},
-		{"a stale fence is accepted", func() plant { return plant{staleFences: true} }, cutAgent, 20 * time.Second, []string{"I3"}},
+		{"a stale fence is accepted", func() plant { return plant{staleFences: true} }, lateResult, 15 * time.Second, []string{"I3"}},
 		{"each server answers reads", func() plant { return plant{staleReads: true} }, cutServers, 15 * time.Second, []string{"I9"}},
 		{"a restarted agent forgets what runs", func() plant { return plant{forgetfulLauncher: true} }, killAgent, 10 * time.Second, []string{"I8"}},
 		{"the event store loses lines", func() plant { return plant{drops: oneIn(20)} }, resetConns, 20 * time.Second, []string{"I5"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			const seeds = 25
+			const seeds = 5
 			for seed := range uint64(seeds) {
 				p := newPlan(seed).with(tt.kind, tt.every)
 				o := simulate(t, p, tt.broken())
@@ -52,13 +56,15 @@ func (p plan) with(kind string, every time.Duration) plan {
 	r := rand.New(rand.NewPCG(p.seed, 2))
 	p.faults = nil
 	for at := every; at+every < p.length; at += every {
-		f := fault{at: at, kind: kind, target: r.IntN(min(p.servers, p.agents)), holds: time.Second}
+		f := fault{at: at, kind: kind, target: r.IntN(p.servers), holds: time.Second}
 		f.other = (f.target + 1) % p.servers
 		switch kind {
 		case cutServers:
 			f.holds = every / 2
-		case cutAgent: // longer than a lease, but shorter than the next attempt
-			f.holds = 22*time.Second + time.Duration(r.Int64N(int64(8*time.Second)))
+		case killAgent: // each in turn, because all stages may run on one of them
+			f.target = len(p.faults) % p.agents
+		case lateResult:
+			f.holds = pastLease(r)
 		}
 		p.faults = append(p.faults, f)
 	}
