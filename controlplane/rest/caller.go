@@ -3,6 +3,7 @@ package rest
 import (
 	"context"
 	"errors"
+	"io"
 	"net/http"
 	"net/netip"
 	"strings"
@@ -89,6 +90,25 @@ func (s *Server) stillAllowed(ctx context.Context) error {
 		return problem(http.StatusUnauthorized, api.ProblemUnauthorized, "your access has ended or changed during this request")
 	}
 	return nil
+}
+
+// whileAllowed returns a body that fails with the error of stillAllowed. It is for requests that change the
+// mesh without a command.
+func (s *Server) whileAllowed(ctx context.Context, body io.Reader) io.Reader {
+	return checkedReader{body, func() error { return s.stillAllowed(ctx) }}
+}
+
+type checkedReader struct {
+	io.Reader
+	check func() error
+}
+
+func (c checkedReader) Read(b []byte) (int, error) {
+	n, err := c.Reader.Read(b)
+	if refused := c.check(); refused != nil {
+		return 0, refused
+	}
+	return n, err
 }
 
 // openStream counts a stream until end is called. It fails if the caller has too many.

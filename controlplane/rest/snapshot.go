@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -89,9 +90,10 @@ func (s *Server) restoreSnapshot(w http.ResponseWriter, r *http.Request) error {
 	}
 	rc := http.NewResponseController(w)
 	defer func() { _ = rc.SetReadDeadline(time.Time{}) }()
-	in, err := snapshot.NewReader(&idleTimeoutReader{r: http.MaxBytesReader(w, r.Body, maxSnapshot), rc: rc})
+	body := s.whileAllowed(r.Context(), http.MaxBytesReader(w, r.Body, maxSnapshot))
+	in, err := snapshot.NewReader(&idleTimeoutReader{r: body, rc: rc})
 	if err != nil {
-		return badSnapshot(err)
+		return cmp.Or(s.stillAllowed(r.Context()), badSnapshot(err))
 	}
 	if preview, _ := strconv.ParseBool(r.URL.Query().Get("preview")); preview {
 		return s.previewRestore(w, in)
@@ -102,7 +104,7 @@ func (s *Server) restoreSnapshot(w http.ResponseWriter, r *http.Request) error {
 	// Restore reads the whole snapshot and its checksum before it replaces the state.
 	if err := s.Snapshots.Restore(ctx, in); err != nil {
 		if errors.Is(err, snapshot.ErrDamaged) || errors.Is(err, snapshot.ErrFormat) {
-			return badSnapshot(err)
+			return cmp.Or(s.stillAllowed(ctx), badSnapshot(err))
 		}
 		return err
 	}
