@@ -10,7 +10,7 @@ type StoreProbe struct {
 	ID     string `json:"id" example:"01JDCK3V5W8M2N4P6Q7R8S9T0V"`
 	Bucket string `json:"bucket" example:"artifacts"`
 	Key    string `json:"key" example:"scratch/doctor/01JDCK3V5W8M2N4P6Q7R8S9T0V"`
-	// PutURL, GetURL and DeleteURL are presigned.
+	// PutURL, GetURL and DeleteURL are presigned. A PUT needs the headers that transfer.Seal adds.
 	PutURL    string `json:"put_url"`
 	GetURL    string `json:"get_url"`
 	DeleteURL string `json:"delete_url"`

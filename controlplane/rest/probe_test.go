@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/transfer"
 	"github.com/tunemesh/tunemesh/controlplane/artifacts"
 )
 
@@ -15,6 +16,9 @@ import (
 func useLink(t *testing.T, method, link, body string) (int, string) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, link, strings.NewReader(body))
+	if err == nil {
+		err = transfer.Seal(req, "")
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
