@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -151,19 +152,24 @@ func ReadResult(path string) (Result, error) {
 }
 
 func readDocument(path string) ([]byte, error) {
-	root, err := os.OpenRoot(filepath.Dir(path))
+	root, err := os.OpenRoot(filepath.Dir(path) + string(filepath.Separator) + ".") // fails unless it is a folder
 	if err != nil {
 		return nil, err
 	}
 	defer root.Close()
-	info, err := root.Stat(filepath.Base(path))
+	f, err := root.OpenFile(filepath.Base(path), os.O_RDONLY|syscall.O_NONBLOCK, 0) // a FIFO must not block
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
 	if err != nil {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() || info.Size() > maxResult {
 		return nil, fmt.Errorf("%s is not a file of at most %d MiB", path, maxResult>>20)
 	}
-	return root.ReadFile(filepath.Base(path))
+	return io.ReadAll(io.LimitReader(f, maxResult))
 }
 
 // ParseResult decodes and checks a result document.

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"os"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/transfer"
 	"github.com/tunemesh/tunemesh/failpoint"
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
 // copyCheckpoints uploads announced checkpoints in order, until noMore is closed and none is
@@ -43,6 +43,8 @@ func (r *runner) copyCheckpoints(ctx context.Context, noMore <-chan struct{}) {
 		case isStale(err) || errors.Is(err, errStale):
 			r.stop(reasonStale)
 			return
+		case errors.Is(err, stagefile.ErrExcessive), errors.Is(err, stagefile.ErrNotRegular):
+			r.log.Warn("refusing checkpoint", "checkpoint", name, "error", err)
 		case isNotStored(err) && failures < maxResends:
 			failures++
 			r.log.Warn("files of a checkpoint are missing from the object store; uploading them again", "checkpoint", name)
@@ -74,12 +76,16 @@ func (r *runner) copyCheckpoints(ctx context.Context, noMore <-chan struct{}) {
 }
 
 func (r *runner) copyCheckpoint(ctx context.Context, name string) error {
-	root, err := os.OpenRoot(r.a.checkpointDir(r.as))
+	root, err := stagefile.OpenFolder(r.a.checkpointDir(r.as))
 	if err != nil {
 		return err
 	}
 	defer root.Close()
-	files, err := listFiles(ctx, folder{root, r.user}, name, "", "")
+	list := &stagefile.Listing{Root: root}
+	files, err := listFiles(ctx, list, name, "", "")
+	if err == nil {
+		err = r.hashFiles(ctx, list, files)
+	}
 	if err != nil {
 		return err
 	}

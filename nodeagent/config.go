@@ -70,6 +70,8 @@ type Config struct {
 	Private []string
 	// ShareAll turns the isolation of stages off: they may do whatever the agent may.
 	ShareAll bool
+	// StageQuota limits the processes of each stage and the size of its files.
+	StageQuota launcher.Quota
 	// Niceness is the nice value of stages, 0 to 19; 5 by default, so that a training run does
 	// not starve the agent and its lease.
 	Niceness int
@@ -183,6 +185,9 @@ func (c Config) withDefaults() (Config, error) {
 		if name, _, ok := strings.Cut(kv, "="); !ok || name == "" {
 			return c, fmt.Errorf("nodeagent: environment variable for stages: %q is not NAME=VALUE", kv)
 		}
+	}
+	if c.StageQuota.Processes < 0 || c.StageQuota.FileBytes < 0 {
+		return c, errors.New("nodeagent: the limits of a stage's processes and file size cannot be negative")
 	}
 	if c.Name == "" {
 		if c.Name, err = os.Hostname(); err != nil || c.Name == "" {

@@ -170,7 +170,9 @@ func newHost(t *testing.T, user uint32) *host {
 	x.must(os.Chmod(dir, 0o755))
 	for _, sub := range []string{"agent", "controlplane", "home"} {
 		x.must(os.Mkdir(x.path(sub), 0o700))
-		x.must(os.Chown(x.path(sub), int(user), int(user)))
+		if os.Getuid() == 0 {
+			x.must(os.Chown(x.path(sub), int(user), int(user)))
+		}
 	}
 	from, err := os.Open("/proc/self/exe")
 	x.must(err)
@@ -214,7 +216,10 @@ func (x *host) start(program string, args ...string) *exec.Cmd {
 	}
 	cmd := exec.Command(program, args...)
 	cmd.Env, cmd.Dir, cmd.Stderr = env, x.dir, os.Stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: x.user, Gid: x.user}}
+	cmd.SysProcAttr = &syscall.SysProcAttr{}
+	if os.Getuid() == 0 {
+		cmd.SysProcAttr.Credential = &syscall.Credential{Uid: x.user, Gid: x.user}
+	}
 	if slices.Contains(env, "TEST_CAPABILITIES=1") { // those of the Ansible role
 		cmd.SysProcAttr.AmbientCaps = []uintptr{unix.CAP_SETUID, unix.CAP_SETGID, unix.CAP_CHOWN, unix.CAP_FOWNER, unix.CAP_DAC_OVERRIDE, unix.CAP_KILL}
 	}

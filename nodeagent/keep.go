@@ -17,6 +17,7 @@ import (
 	"github.com/tunemesh/tunemesh/atomicfile"
 	"github.com/tunemesh/tunemesh/failpoint"
 	"github.com/tunemesh/tunemesh/nodeagent/spool"
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
 // The output of ended attempts is kept until the control plane has archived it. The control
@@ -143,7 +144,7 @@ func (a *Agent) trimSpools(list []keptSpool) []keptSpool {
 		if err != nil {
 			continue // only partly moved: its attempt still exists
 		}
-		if total += info.Size(); total <= a.cfg.SpoolBytes {
+		if total += stagefile.OnDisk(info); total <= a.cfg.SpoolBytes {
 			continue
 		}
 		for _, old := range list[:i+1] {
@@ -165,6 +166,9 @@ func (a *Agent) removeSpool(fence uint64) {
 	}
 }
 
+// resendTurn is how long one kept spool is sent before the others have their turn.
+const resendTurn = 10 * time.Second
+
 // resendSpool asks which lines of a kept spool the control plane has and sends the missing
 // ones. It returns over if the spool is no longer needed, and answered if the control plane
 // responded.
@@ -176,7 +180,7 @@ func (a *Agent) resendSpool(ctx context.Context, k keptSpool) (over, answered bo
 		log.Warn("cannot read the position of a kept spool", "error", err)
 		return false, true
 	}
-	reader, err := spool.Open(p.events(), ship.position(), ship.base())
+	reader, err := spool.Open(ctx, p.events(), ship.position(), ship.base())
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, true
 	}
@@ -193,7 +197,10 @@ func (a *Agent) resendSpool(ctx context.Context, k keptSpool) (over, answered bo
 	if !s.probe(ctx) {
 		return stale, stale
 	}
-	for {
+	for begin := time.Now(); ; {
+		if time.Since(begin) > resendTurn {
+			return false, true
+		}
 		if err := s.fill(true); err != nil {
 			log.Warn("cannot read a kept spool", "error", err)
 			return false, true

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/tunemesh/tunemesh/contract"
 	"github.com/tunemesh/tunemesh/failpoint"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
 // maxOutput limits the JSON size of a stage's output, because it goes into Raft.
@@ -92,6 +92,8 @@ func (r *runner) outcome(ctx context.Context, rec record) (api.AttemptReport, er
 			e = stopped
 		} else if containsAny(e.Message, fullDiskTexts...) {
 			e = diskFull("%s", e.Message)
+		} else if e.Hint == "" {
+			e.Hint = r.quotaHint(e.Message)
 		}
 		return failedWith(e)
 	}
@@ -140,7 +142,7 @@ func (r *runner) uploadArtifacts(ctx context.Context, result contract.Result) ([
 	if len(result.Artifacts) == 0 {
 		return nil, nil
 	}
-	root, err := os.OpenRoot(r.p.out())
+	root, err := stagefile.OpenFolder(r.p.out())
 	if err != nil {
 		return nil, err
 	}
@@ -151,25 +153,34 @@ func (r *runner) uploadArtifacts(ctx context.Context, result contract.Result) ([
 	}
 	slices.Sort(names)
 	var files []localFile
+	list := &stagefile.Listing{Root: root}
 	for _, name := range names {
 		a := result.Artifacts[name]
-		found, err := listFiles(ctx, folder{root, r.user}, a.Path, name, a.Place)
+		found, err := listFiles(ctx, list, a.Path, name, a.Place)
 		if err != nil {
-			if ctx.Err() != nil {
-				return nil, err
-			}
-			return nil, stageFault(contract.ClassInternal, "MISSING_ARTIFACT", "cannot read artifact %q at %q in the stage's output folder: %v", name, a.Path, err)
+			return nil, unreadable(fmt.Sprintf("artifact %q at %q", name, a.Path), err)
 		}
 		files = append(files, found...)
 	}
 	if len(files) > maxArtifacts {
 		return nil, stageFault(contract.ClassUnsupported, "TOO_MANY_ARTIFACTS", "the stage made %d files, the limit is %d: pack them into an archive", len(files), maxArtifacts)
 	}
+	if err := r.hashFiles(ctx, list, files); err != nil {
+		return nil, unreadable("the artifacts", err)
+	}
 	done, err := r.upload(ctx, "", files)
 	if err != nil && ctx.Err() == nil && !errors.Is(err, errStale) {
 		return nil, stageFault(contract.ClassTransient, "UPLOAD_FAILED", "cannot upload the stage's artifacts: %v", err)
 	}
 	return done, err
+}
+
+// unreadable returns the error for artifacts that the agent cannot read, or refuses to.
+func unreadable(what string, err error) error {
+	if errors.Is(err, stagefile.ErrExcessive) {
+		return stageFault(contract.ClassUnsupported, stagefile.CodeExcessive, "%v", err)
+	}
+	return stageFault(contract.ClassInternal, "MISSING_ARTIFACT", "cannot read %s in the stage's output folder: %v", what, err)
 }
 
 // interruption returns the error for an attempt that the agent stopped, or nil if it did not.
@@ -214,8 +225,14 @@ func (r *runner) crash(exit launcher.Exit, why reason) *api.StageError {
 		return e
 	case containsAny(lines, fullDiskTexts...):
 		return diskFull("the node's disk is full; the stage ended with %s%s", ending(exit), detail)
+	case exit.Signal == "SIGXFSZ" || containsAny(lines, largeFileTexts...):
+		e := failure(contract.ClassUnsupported, "FILE_TOO_LARGE", "the stage tried to write too large a file and ended with %s%s",
+			ending(exit), detail)
+		e.Hint = r.largeFileHint()
+		return e
 	}
 	e := failure(contract.ClassCrashed, "CRASHED", "the stage ended with %s and wrote no result%s", ending(exit), detail)
+	e.Hint = r.quotaHint(lines)
 	if r.a.isolation.limits && isDenied(lines) {
 		e.Hint = hintDenied
 	}
@@ -251,7 +268,7 @@ func containsAny(s string, parts ...string) bool {
 // lastLines returns the last lines of a stage's output that are not events, because a crash
 // prints such lines. It returns at most 20 lines and 2 KiB.
 func lastLines(path string) string {
-	f, err := os.Open(path)
+	f, err := stagefile.Open(path)
 	if err != nil {
 		return ""
 	}

@@ -3,6 +3,7 @@
 package nodeagent
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/tunemesh/tunemesh/nodeagent/sandbox"
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
 // If stages have users of their own, the folders of an attempt belong to these:
@@ -88,20 +90,20 @@ func letPass(dir string) error {
 
 // handOverCheckpoints gives a stage's checkpoint folder, which may contain files of earlier
 // attempts, to the attempt's user.
-func (c Config) handOverCheckpoints(dir string, user int) error {
+func (c Config) handOverCheckpoints(ctx context.Context, dir string, user int) error {
 	for parent := filepath.Dir(dir); within(parent, c.Dir); parent = filepath.Dir(parent) {
 		if err := letPass(parent); err != nil {
 			return err
 		}
 	}
-	root, err := os.OpenRoot(dir)
+	root, err := stagefile.OpenFolder(dir)
 	if err != nil {
 		return err
 	}
 	defer root.Close()
-	return fs.WalkDir(root.FS(), ".", func(path string, d fs.DirEntry, err error) error {
-		if err != nil || !d.IsDir() && !d.Type().IsRegular() {
-			return err
+	return stagefile.Walk(ctx, root, ".", func(path string, kind fs.FileMode) error {
+		if !kind.IsDir() && !kind.IsRegular() {
+			return nil
 		}
 		f, err := root.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
 		if err != nil {

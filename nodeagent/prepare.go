@@ -20,6 +20,7 @@ import (
 	"github.com/tunemesh/tunemesh/nodeagent/cache"
 	"github.com/tunemesh/tunemesh/nodeagent/capability"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
 // transfers is how many files one attempt transfers at the same time.
@@ -73,7 +74,7 @@ func (r *runner) prepare(ctx context.Context, parent string) (launcher.Spec, err
 	return launcher.Spec{
 		Dir: r.p.launch(), Argv: r.command(), Env: r.environment(parent), WorkDir: r.p.scratch(),
 		Stdin: r.p.input(), Output: r.p.events(), Niceness: r.a.cfg.Niceness, OOMScoreAdj: 500,
-		Limits: r.limits(ckpt), Elsewhere: r.elsewhere(files, ckpt),
+		Limits: r.limits(ckpt), Quota: r.a.cfg.StageQuota, Elsewhere: r.elsewhere(files, ckpt),
 	}, nil
 }
 
@@ -171,7 +172,7 @@ func (r *runner) downloadCheckpoint(ctx context.Context, c api.Checkpoint, dir s
 }
 
 func readFence(path string) uint64 {
-	data, err := os.ReadFile(path)
+	data, err := stagefile.ReadFile(path)
 	if err != nil {
 		return 0
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/tunemesh/tunemesh/atomicfile"
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
 // localCheckpoints is how many uploaded checkpoints of a stage stay on the node. The next attempt
@@ -27,7 +28,7 @@ func (r *runner) pruneCheckpoints(uploaded string) error {
 	dir := r.a.checkpointDir(r.as)
 	path := dir + uploadedList
 	var names []string
-	data, err := os.ReadFile(path)
+	data, err := stagefile.ReadFile(path)
 	if err == nil {
 		err = json.Unmarshal(data, &names)
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -17,6 +16,7 @@ import (
 	"github.com/tunemesh/tunemesh/atomicfile"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
 	"github.com/tunemesh/tunemesh/nodeagent/spool"
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
 // phase is an attempt's progress. Each phase is on disk before the agent acts on it:
@@ -114,7 +114,7 @@ func (p paths) save(r record) error {
 
 func (p paths) load() (record, error) {
 	var r record
-	data, err := os.ReadFile(p.record())
+	data, err := stagefile.ReadFile(p.record())
 	if err == nil {
 		err = json.Unmarshal(data, &r)
 	}
@@ -173,7 +173,7 @@ const keptCheckpoints = 8
 
 func loadShipped(path string) (*shipped, error) {
 	s := &shipped{path: path, wake: make(chan struct{}, 1)}
-	data, err := os.ReadFile(path)
+	data, err := stagefile.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return s, nil
 	}

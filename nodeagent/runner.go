@@ -55,6 +55,7 @@ type runner struct {
 	processEnded chan struct{}
 	running      chan struct{} // closed when it runs: a cluster may let it wait
 	stopping     chan struct{} // closed by the first stop
+	cancelled    chan struct{} // closed when it is no longer assigned, even if it was stopped before
 	stale        chan struct{} // closed when the control plane no longer accepts anything from it
 
 	// replaced is set when a later attempt on this node waits for the process to end. It then
@@ -81,6 +82,7 @@ func newRunner(a *Agent, rec record, links *api.Assignment) (*runner, error) {
 		a: a, as: as, links: links, p: p, ship: s, sent: sent, rec: rec, user: rec.User,
 		log:          a.cfg.Logger.With("job", as.JobID, "stage", as.Stage.Name, "fence", as.Fence),
 		processEnded: make(chan struct{}), running: make(chan struct{}), stopping: make(chan struct{}), stale: make(chan struct{}),
+		cancelled: make(chan struct{}),
 	}
 	if rec.Reason != "" {
 		close(r.stopping)
@@ -102,6 +104,9 @@ func (r *runner) stop(why reason) {
 	if first {
 		r.rec.Reason = why
 		close(r.stopping)
+	}
+	if why == reasonCancelled && !closed(r.cancelled) {
+		close(r.cancelled)
 	}
 	if why == reasonStale && !closed(r.stale) {
 		r.rec.Reason = why
@@ -283,7 +288,7 @@ func (r *runner) prepareAndLaunch(ctx context.Context) error {
 	}
 	if err == nil && r.user != 0 {
 		if err = r.a.cfg.handOver(r.p, r.user); err == nil {
-			err = r.a.cfg.handOverCheckpoints(r.a.checkpointDir(r.as), r.user)
+			err = r.a.cfg.handOverCheckpoints(prep, r.a.checkpointDir(r.as), r.user)
 		}
 	}
 	if err == nil {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"strings"
 	"sync"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/atomicfile"
 	"github.com/tunemesh/tunemesh/failpoint"
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
 // sentFiles records what an attempt has uploaded, so that the agent can continue after a
@@ -42,7 +42,7 @@ const sentEvery = 500 * time.Millisecond
 
 func loadSent(path string) (*sentFiles, error) {
 	s := &sentFiles{path: path, files: map[string]sentFile{}}
-	data, err := os.ReadFile(path)
+	data, err := stagefile.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return s, nil
 	}

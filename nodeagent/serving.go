@@ -6,13 +6,13 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
-	"os"
 	"path/filepath"
 	"sync"
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
 const (
@@ -57,7 +57,7 @@ func (r *runner) passRequests(ctx context.Context, ended <-chan struct{}) {
 // awaitServing returns where the stage answers, once it does.
 func (r *runner) awaitServing(ctx context.Context) (to contract.Serving, ok bool) {
 	for {
-		data, err := os.ReadFile(filepath.Join(r.p.scratch(), contract.ServingFile))
+		data, err := stagefile.ReadFile(filepath.Join(r.p.scratch(), contract.ServingFile))
 		if err == nil && json.Unmarshal(data, &to) == nil {
 			return to, true
 		}

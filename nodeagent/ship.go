@@ -3,8 +3,10 @@ package nodeagent
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
@@ -27,6 +29,8 @@ const (
 	syncEvery = time.Second
 	// watchedPoll is how often a spool is read even if inotify watches it.
 	watchedPoll = time.Second
+	// lastLinesTime is how long the output of a cancelled attempt is sent after its process has ended.
+	lastLinesTime = 10 * time.Second
 )
 
 // shipper sends one attempt's lines in order. Events stay in the batch until they are
@@ -62,8 +66,46 @@ func (a *Agent) sourceOf(as api.Assignment) spool.Source {
 // shipEvents sends the attempt's lines until ended is closed and all lines are acknowledged. It
 // keeps retrying while the control plane is unreachable. While nothing is printed, it regularly
 // checks that the control plane still has the acknowledged lines.
+//
+// A stage can print more in seconds than can be sent in hours. So a cancelled attempt does not wait for
+// all its lines; they stay in its kept spool.
 func (r *runner) shipEvents(ctx context.Context, ended <-chan struct{}) error {
-	reader, err := spool.Open(r.p.events(), r.ship.position(), r.ship.base())
+	ctx, cancel := context.WithCancelCause(ctx)
+	var unreachable atomic.Bool
+	var waiting sync.WaitGroup
+	defer waiting.Wait()
+	defer cancel(nil)
+	waiting.Go(func() {
+		for _, c := range []<-chan struct{}{ended, r.cancelled} {
+			select {
+			case <-c:
+			case <-ctx.Done():
+			}
+		}
+		// Without a control plane nothing can be reported either, and a last checkpoint may be in the rest.
+		for away := true; away; {
+			away = unreachable.Load()
+			if !sleep(ctx, min(lastLinesTime, r.a.cfg.StopGrace)) {
+				return
+			}
+			away = away || unreachable.Load()
+		}
+		cancel(errBacklog)
+	})
+	err := r.sendLines(ctx, ended, &unreachable)
+	if err != nil && errors.Is(context.Cause(ctx), errBacklog) {
+		r.log.Warn("reporting a cancelled attempt before all of its output is sent")
+		r.setLines(max(r.ship.position().Seq, 1) - 1)
+		return nil
+	}
+	return err
+}
+
+var errBacklog = errors.New("nodeagent: the attempt was cancelled with too much output left to send")
+
+// sendLines does the work of shipEvents. It sets unreachable while the control plane accepts nothing.
+func (r *runner) sendLines(ctx context.Context, ended <-chan struct{}, unreachable *atomic.Bool) error {
+	reader, err := spool.Open(ctx, r.p.events(), r.ship.position(), r.ship.base())
 	if err != nil {
 		return err
 	}
@@ -118,7 +160,9 @@ func (r *runner) shipEvents(ctx context.Context, ended <-chan struct{}) error {
 			continue
 		}
 		sent := time.Now()
-		if s.send(ctx) {
+		progress := s.send(ctx)
+		unreachable.Store(!progress)
+		if progress {
 			failures = 0
 			s.dropOverLimit(r.a.cfg.SpoolBytes)
 			if len(s.batch) == 0 && !over {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/transfer"
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
 const (
@@ -41,81 +42,56 @@ type localFile struct {
 	parts []api.UploadPart // set for a large file
 }
 
-// folder is a stage's folder with the stage's own user id, or 0.
-type folder struct {
-	*os.Root
-	user int
-}
-
-// listFiles returns the regular files under rel, sorted, with sizes and hashes. They are called
+// listFiles returns the regular files under rel, sorted, without hashes. They are called
 // name/relative/path. If rel is a file itself, it is called name.
-func listFiles(ctx context.Context, root folder, rel, name, place string) ([]localFile, error) {
+func listFiles(ctx context.Context, list *stagefile.Listing, rel, name, place string) ([]localFile, error) {
 	rel = path.Clean(filepath.ToSlash(rel))
-	info, err := root.Stat(rel)
-	if err != nil {
-		return nil, err
+	found, err := list.Add(ctx, rel)
+	files := make([]localFile, len(found))
+	for i, f := range found {
+		full := name
+		if f.Path != rel {
+			full = strings.TrimPrefix(name+"/"+strings.TrimPrefix(f.Path, rel+"/"), "/")
+		}
+		files[i] = localFile{root: list.Root, rel: f.Path, UploadFile: api.UploadFile{Name: full, Place: place, Size: f.Size}}
 	}
-	if info.Mode().IsRegular() {
-		f, err := describeFile(ctx, root, rel, name, place)
-		return []localFile{f}, err
-	}
-	var files []localFile
-	err = fs.WalkDir(root.FS(), rel, func(p string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
-		}
-		if info, err := root.Stat(p); err != nil || !info.Mode().IsRegular() {
-			return err // skip sockets and links to folders
-		}
-		sub := strings.TrimPrefix(strings.TrimPrefix(p, rel), "/")
-		if rel == "." {
-			sub = p
-		}
-		f, err := describeFile(ctx, root, p, strings.TrimPrefix(name+"/"+sub, "/"), place)
-		files = append(files, f)
-		return err
-	})
-	slices.SortFunc(files, func(a, b localFile) int { return strings.Compare(a.Name, b.Name) })
 	return files, err
 }
 
-func describeFile(ctx context.Context, root folder, rel, name, place string) (localFile, error) {
-	f, err := root.Open(rel)
-	if err != nil {
-		return localFile{}, err
+// hashFiles adds the hashes to the files of a listing, unless it is refused.
+func (r *runner) hashFiles(ctx context.Context, list *stagefile.Listing, files []localFile) error {
+	err := list.Check()
+	for i := 0; err == nil && i < len(files); i++ {
+		err = files[i].hash(ctx, r.user)
 	}
-	defer f.Close()
-	if info, err := f.Stat(); err != nil || !belongsTo(info, root.user) {
-		return localFile{}, errors.Join(err, fmt.Errorf("%s: %w: it is a link to another user's file", rel, fs.ErrPermission))
+	return err
+}
+
+// hash reads the file. user is the stage's own user id, or 0.
+func (f *localFile) hash(ctx context.Context, user int) error {
+	file, err := stagefile.OpenIn(f.root, f.rel)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if info, err := file.Stat(); err != nil || !belongsTo(info, user) {
+		return errors.Join(err, fmt.Errorf("%s: %w: it is a link to another user's file", f.rel, fs.ErrPermission))
 	}
 	h := sha256.New()
 	var to io.Writer = h
 	var parts *transfer.Parts
-	if info, err := f.Stat(); err == nil && info.Size() >= transfer.PartsFrom {
-		parts = transfer.CutParts(info.Size())
+	if f.Size >= transfer.PartsFrom {
+		parts = transfer.CutParts(f.Size)
 		to = io.MultiWriter(h, parts)
 	}
-	n, err := io.Copy(to, &contextReader{ctx, f})
-	if err != nil {
-		return localFile{}, err
+	if f.Size, err = stagefile.Read(ctx, to, file, f.Size); err != nil {
+		return err
 	}
-	out := localFile{root: root.Root, rel: rel, UploadFile: api.UploadFile{Name: name, Place: place, Size: n, SHA256: hex.EncodeToString(h.Sum(nil))}}
+	f.SHA256 = hex.EncodeToString(h.Sum(nil))
 	if parts != nil {
-		out.parts = parts.List()
+		f.parts = parts.List()
 	}
-	return out, nil
-}
-
-type contextReader struct {
-	ctx context.Context
-	r   io.Reader
-}
-
-func (c *contextReader) Read(p []byte) (int, error) {
-	if err := c.ctx.Err(); err != nil {
-		return 0, err
-	}
-	return c.r.Read(p)
+	return nil
 }
 
 // upload uploads files and returns them in the same order, as the control plane named them. It
@@ -217,7 +193,7 @@ func (r *runner) linksFor(ctx context.Context, checkpoint string, files []localF
 
 // put uploads one file with a single PUT and retries, with new URLs if necessary.
 func (r *runner) put(ctx context.Context, moves transfer.Client, checkpoint string, f localFile, to api.Artifact) (api.Artifact, error) {
-	file, err := f.root.Open(f.rel)
+	file, err := stagefile.OpenIn(f.root, f.rel)
 	if err != nil {
 		return to, err
 	}
@@ -240,7 +216,7 @@ func (r *runner) put(ctx context.Context, moves transfer.Client, checkpoint stri
 
 // putParts uploads a large file in parts. It skips parts that the store already has.
 func (r *runner) putParts(ctx context.Context, moves transfer.Client, checkpoint string, f localFile) (api.Artifact, error) {
-	file, err := f.root.Open(f.rel)
+	file, err := stagefile.OpenIn(f.root, f.rel)
 	if err != nil {
 		return api.Artifact{}, err
 	}

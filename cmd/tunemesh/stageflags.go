@@ -17,6 +17,9 @@ func stageFlags(cmd *cobra.Command, c *nodeagent.Config) {
 	f.StringArrayVar(&c.StageWrite, "stage-write", nil, "`FOLDER` that stages may change, besides their own; can be repeated")
 	f.StringArrayVar(&c.StageEnv, "stage-env", nil, "environment variable for all stages, as `NAME=VALUE`; can be repeated")
 	settings.HideValues(f, "stage-env")
+	f.IntVar(&c.StageQuota.Processes, "stage-max-processes", 0,
+		"maximum `NUMBER` of processes and threads of a stage; 0 means 256 per core, and at least 4096")
+	f.Int64Var(&c.StageQuota.FileBytes, "stage-max-file-bytes", 1<<40, "maximum `BYTES` of each file that a stage writes")
 	f.BoolVar(&c.ShareAll, "no-stage-isolation", false, "let stages read and change everything that the agent can, also keys and tokens")
 }
 

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api/transfer"
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
 // ErrCorrupt is returned when downloaded content does not have the expected hash.
@@ -117,7 +118,7 @@ func (c *Cache) place(ctx context.Context, it Item, path string, put func() erro
 }
 
 func (c *Cache) copyOut(it Item, path string, mode fs.FileMode) error {
-	in, err := os.Open(c.blob(it.SHA256))
+	in, err := stagefile.Open(c.blob(it.SHA256))
 	if err != nil {
 		return fmt.Errorf("cache: place: %w", err)
 	}
@@ -194,8 +195,10 @@ func (c *Cache) isComplete(it Item) bool {
 	if info.Size() == it.Size && info.ModTime().Equal(sealed) {
 		return true
 	}
-	if sum, err := hashFile(path); err == nil && sum == it.SHA256 && info.Size() == it.Size {
-		return os.Chtimes(path, sealed, sealed) == nil
+	if info.Size() == it.Size { // first, because a stage may have made it huge
+		if sum, err := hashFile(path); err == nil && sum == it.SHA256 {
+			return os.Chtimes(path, sealed, sealed) == nil
+		}
 	}
 	_ = os.Remove(path)
 	return false

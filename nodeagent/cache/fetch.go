@@ -12,6 +12,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api/transfer"
 	"github.com/tunemesh/tunemesh/atomicfile"
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
 // maxDownloads is how often a file is downloaded from the start if its hash is wrong. Another
@@ -75,7 +76,7 @@ func (c *Cache) seal(f *os.File, it Item) error {
 }
 
 func hashFile(path string) (string, error) {
-	f, err := os.Open(path)
+	f, err := stagefile.Open(path)
 	if err != nil {
 		return "", err
 	}

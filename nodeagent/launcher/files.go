@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/tunemesh/tunemesh/atomicfile"
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
 // lookPath finds the program in the PATH of the command, not in that of the shim. It returns all
@@ -46,7 +47,7 @@ func lookPath(spec Spec) ([]string, error) {
 
 func readSpec(dir string) (Spec, error) {
 	var spec Spec
-	data, err := os.ReadFile(filepath.Join(dir, specFile))
+	data, err := stagefile.ReadFile(filepath.Join(dir, specFile))
 	if err == nil {
 		err = json.Unmarshal(data, &spec)
 	}
@@ -74,7 +75,7 @@ func takeClaim(dir string, c claim) error {
 
 func readClaim(dir string) (claim, error) {
 	var c claim
-	data, err := os.ReadFile(filepath.Join(dir, claimFile))
+	data, err := stagefile.ReadFile(filepath.Join(dir, claimFile))
 	if err != nil {
 		return c, err
 	}
@@ -86,7 +87,7 @@ func readClaim(dir string) (claim, error) {
 
 func readExit(dir string) (Exit, bool, error) {
 	var e Exit
-	data, err := os.ReadFile(filepath.Join(dir, exitFile))
+	data, err := stagefile.ReadFile(filepath.Join(dir, exitFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return e, false, nil
 	}

@@ -62,6 +62,8 @@ type Spec struct {
 	// Limits keep the command away from other files and processes; nil if it may do what the
 	// agent may.
 	Limits *sandbox.Limits `json:"limits,omitempty"`
+	// Quota applies with and without Limits.
+	Quota Quota `json:"quota,omitzero"`
 	// Elsewhere is for launchers that run the command on another machine.
 	Elsewhere Elsewhere `json:"elsewhere,omitzero"`
 }
@@ -92,7 +94,7 @@ type Exit struct {
 	SameBoot bool `json:"same_boot,omitempty"`
 	// StartError is set if the command could not be started.
 	StartError string `json:"start_error,omitempty"`
-	// Fault says why a cluster did not run the command, or ended it.
+	// Fault says why a cluster did not run the command, or why it or the shim ended it.
 	Fault     *contract.Error `json:"fault,omitempty"`
 	Code      int             `json:"code"`
 	Signal    string          `json:"signal,omitempty"`

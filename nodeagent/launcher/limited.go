@@ -16,7 +16,7 @@ import (
 	"github.com/tunemesh/tunemesh/nodeagent/sandbox"
 )
 
-// A command with limits is started in two steps. The shim starts this program once more, as
+// On Linux, a command is started in two steps. The shim starts this program once more, as
 // "shim --enter". That process takes the limits upon itself and then becomes the command.
 const enterFlag = "--enter"
 
@@ -28,12 +28,13 @@ const (
 
 // entry is what the process that enters the limits has to know.
 type entry struct {
-	Paths       []string       `json:"paths"` // the first one that may be executed
-	Argv        []string       `json:"argv"`
-	Limits      sandbox.Limits `json:"limits"`
-	Parent      int            `json:"parent"`
-	Niceness    int            `json:"niceness,omitempty"`
-	OOMScoreAdj int            `json:"oom_score_adj,omitempty"`
+	Paths       []string        `json:"paths"` // the first one that may be executed
+	Argv        []string        `json:"argv"`
+	Limits      *sandbox.Limits `json:"limits,omitempty"`
+	Quota       Quota           `json:"quota"`
+	Parent      int             `json:"parent"`
+	Niceness    int             `json:"niceness,omitempty"`
+	OOMScoreAdj int             `json:"oom_score_adj,omitempty"`
 }
 
 // thisProgram is the running program, even if its file was replaced or lies in a folder that the
@@ -43,8 +44,9 @@ const thisProgram = "/proc/self/exe"
 // startLimited starts the first of the programs that the limits of spec allow. It returns when the
 // program runs.
 func startLimited(spec Spec, paths []string, in, out *os.File) (*exec.Cmd, error) {
-	e := entry{Paths: paths, Argv: spec.Argv, Limits: *spec.Limits, Parent: os.Getpid(), Niceness: spec.Niceness, OOMScoreAdj: spec.OOMScoreAdj}
-	if self, err := os.Executable(); err == nil && self == paths[0] {
+	e := entry{Paths: paths, Argv: spec.Argv, Limits: spec.Limits, Quota: spec.Quota, Parent: os.Getpid(),
+		Niceness: spec.Niceness, OOMScoreAdj: spec.OOMScoreAdj}
+	if self, err := os.Executable(); err == nil && self == paths[0] && spec.Limits != nil {
 		e.Paths = []string{thisProgram}
 	}
 	orders, tell, err := os.Pipe()
@@ -93,16 +95,30 @@ func enterMain() int {
 	return 1
 }
 
+// lowerLimit lowers a resource limit of this process for good. Limits that are lower already stay. It
+// ignores errors, because some sandboxes refuse single limits.
+func lowerLimit(resource int, most uint64) {
+	var l syscall.Rlimit
+	if syscall.Getrlimit(resource, &l) == nil {
+		_ = syscall.Setrlimit(resource, &syscall.Rlimit{Cur: min(l.Cur, most), Max: min(l.Max, most)})
+	}
+}
+
 func enter(from io.Reader) error {
+	runtime.LockOSThread() // the limits belong to the thread that executes the command
 	var e entry
 	if err := json.NewDecoder(from).Decode(&e); err != nil {
 		return fmt.Errorf("read the limits: %w", err)
 	}
 	lowerPriority(os.Getpid(), Spec{Niceness: e.Niceness, OOMScoreAdj: e.OOMScoreAdj})
-	runtime.LockOSThread() // the limits belong to the thread that executes the command
-	if err := e.Limits.Enter(e.Parent); err != nil {
+	if e.Limits != nil {
+		if err := e.Limits.Enter(e.Parent); err != nil {
+			return err
+		}
+	} else if err := sandbox.DieWith(e.Parent); err != nil {
 		return err
 	}
+	e.Quota.enter()
 	var first error
 	for _, path := range e.Paths {
 		err := syscall.Exec(path, e.Argv, os.Environ())

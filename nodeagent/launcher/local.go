@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/tunemesh/tunemesh/atomicfile"
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
 // Local starts commands on this machine. Each has a shim process with its own session, so that
@@ -31,11 +32,13 @@ type Local struct {
 	// children are the shims that this process started and has not reaped. It must not wait for
 	// any other process: the PID may have been reused.
 	children map[int]bool
+	// due says by when the commands that were asked to stop must have ended, by their folders.
+	due map[string]time.Time
 }
 
 // NewLocal returns a launcher that runs "executable shim DIR" as the shim.
 func NewLocal(executable string) *Local {
-	return &Local{executable: executable, poll: 30 * time.Millisecond, children: map[int]bool{}}
+	return &Local{executable: executable, poll: 30 * time.Millisecond, children: map[int]bool{}, due: map[string]time.Time{}}
 }
 
 // Name implements Launcher.
@@ -82,7 +85,7 @@ func (l *Local) Start(ctx context.Context, spec Spec) (Handle, error) {
 			// not get further, Find returns a handle, and Wait then reports Gone.
 			h, err := l.Find(spec.Dir)
 			if err != nil {
-				tail, _ := os.ReadFile(filepath.Join(spec.Dir, logFile))
+				tail, _ := stagefile.ReadFile(filepath.Join(spec.Dir, logFile))
 				err = fmt.Errorf("%w: output of the shim: %s", err, lastBytes(tail, 500))
 			}
 			return h, err
@@ -171,6 +174,12 @@ func (l *Local) Wait(ctx context.Context, h Handle) (Exit, error) {
 	defer ticker.Stop()
 	for {
 		status, err := l.Recover(h)
+		// A command with the user id of its shim can kill or suspend it, or forge its files. So whatever
+		// the shim says, nothing of the command may be left afterwards.
+		if over := err != nil || status != StatusRunning; l.overdue(in.Dir, over) || over {
+			sweep(in)
+			_ = l.signal(in, unix.SIGCONT)
+		}
 		if err != nil {
 			return Exit{}, err
 		}
@@ -180,7 +189,6 @@ func (l *Local) Wait(ctx context.Context, h Handle) (Exit, error) {
 			exit, _, err := readExit(in.Dir)
 			return exit, err
 		case StatusGone:
-			sweep(in) // nothing of a stage may outlive its shim
 			return Exit{Gone: true, SameBoot: in.BootID == bootID(), StartedAt: in.At, EndedAt: time.Now().UTC()}, nil
 		}
 		select {
@@ -197,18 +205,51 @@ func (l *Local) Stop(h Handle, grace time.Duration) error {
 	if err != nil {
 		return err
 	}
-	// The shim reads the grace when it gets the signal.
-	if err := atomicfile.WriteFile(filepath.Join(in.Dir, graceFile), []byte(grace.String()), 0o640); err != nil {
-		return fmt.Errorf("launcher: stop: %w", err)
+	l.mu.Lock()
+	l.due[in.Dir] = time.Now().Add(grace + shimPatience)
+	l.mu.Unlock()
+	// The shim reads the grace when it gets the signal. Without the file, it uses a default.
+	if err = atomicfile.WriteFile(filepath.Join(in.Dir, graceFile), []byte(grace.String()), 0o640); err != nil {
+		err = fmt.Errorf("launcher: stop: %w", err)
 	}
-	if !l.alive(in) {
-		return nil
-	}
-	return ignoreGone(unix.Kill(in.PID, unix.SIGTERM))
+	return errors.Join(err, l.signal(in, unix.SIGTERM), l.signal(in, unix.SIGCONT))
 }
 
 // Kill implements Launcher. It goes through the shim, which then writes an exit record.
-func (l *Local) Kill(h Handle) error { return l.Stop(h, 0) }
+func (l *Local) Kill(h Handle) error {
+	if in, err := l.open(h); err == nil && !l.alive(in) {
+		sweep(in)
+		return nil
+	}
+	return l.Stop(h, 0)
+}
+
+// shimPatience is how long after the grace Wait kills a command itself.
+const shimPatience = 2 * time.Second
+
+// overdue reports whether a command should have ended by now, at most once per shimPatience. It forgets
+// a command that is over.
+func (l *Local) overdue(dir string, over bool) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	due, ok := l.due[dir]
+	if over {
+		delete(l.due, dir)
+	}
+	if over || !ok || time.Now().Before(due) {
+		return false
+	}
+	l.due[dir] = time.Now().Add(shimPatience)
+	return true
+}
+
+// signal sends a signal to the shim, if it still runs.
+func (l *Local) signal(in localHandle, s unix.Signal) error {
+	if !l.alive(in) {
+		return nil
+	}
+	return ignoreGone(unix.Kill(in.PID, s))
+}
 
 func ignoreGone(err error) error {
 	if errors.Is(err, unix.ESRCH) {

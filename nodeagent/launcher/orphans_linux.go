@@ -49,16 +49,8 @@ func adopts() bool {
 // zombies returns the start times of this process's children that have exited, by PID.
 func zombies() map[int]string {
 	found := map[int]string{}
-	entries, err := os.ReadDir("/proc")
-	if err != nil {
-		return found
-	}
 	parent := strconv.Itoa(os.Getpid())
-	for _, e := range entries {
-		pid, err := strconv.Atoi(e.Name())
-		if err != nil {
-			continue
-		}
+	for _, pid := range allPIDs() {
 		if fields, err := statFields(pid); err == nil && fields[0] == "Z" && fields[1] == parent {
 			found[pid] = fields[19]
 		}

@@ -58,6 +58,21 @@ func awaitExit(pid int) {
 	}
 }
 
+// macOS has no subreapers, so only the command's process group is found, and nothing is counted.
+
+func adoptOrphans()          {}
+func reapRest()              {}
+func (Quota) exceeded() bool { return false }
+
+// killCommand kills the command, which may have left its process group, and that group.
+func killCommand(pid int) {
+	_ = unix.Kill(-pid, unix.SIGKILL)
+	_ = unix.Kill(pid, unix.SIGKILL)
+}
+
+// enter applies the quota to this process.
+func (q Quota) enter() { lowerLimit(unix.RLIMIT_FSIZE, uint64(q.MaxFileBytes())) }
+
 // sweep kills the command's process group if its leader is still the process that was started.
 func sweep(in localHandle) {
 	if in.BootID != bootID() {

@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/tunemesh/tunemesh/nodeagent/sandbox"
 )
 
 // startTime returns field 22 of /proc/PID/stat: the start time in clock ticks since boot
@@ -95,51 +95,73 @@ func lowerPriority(pid int, spec Spec) {
 	_ = os.WriteFile("/proc/"+strconv.Itoa(pid)+"/oom_score_adj", []byte(strconv.Itoa(spec.OOMScoreAdj)), 0)
 }
 
-// awaitExit waits until the process has exited, but does not reap it.
+// adoptOrphans makes this process the parent of all its descendants that lose theirs.
+func adoptOrphans() { _ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) }
+
+// awaitExit waits until the process has exited, but does not reap it. It reaps all other children.
 func awaitExit(pid int) {
 	for {
-		err := unix.Waitid(unix.P_PID, pid, &unix.Siginfo{}, unix.WEXITED|unix.WNOWAIT, nil)
-		if !errors.Is(err, unix.EINTR) {
+		var info unix.Siginfo
+		err := unix.Waitid(unix.P_ALL, 0, &info, unix.WEXITED|unix.WNOWAIT, nil)
+		if errors.Is(err, unix.EINTR) {
+			continue
+		}
+		// x/sys does not name si_pid, which is aligned like a pointer.
+		child := int((*struct {
+			_   [3]int32
+			_   [0]uintptr
+			pid int32
+		})(unsafe.Pointer(&info)).pid)
+		if err != nil || child == pid {
 			return
+		}
+		_, _ = unix.Wait4(child, nil, unix.WNOHANG, nil)
+	}
+}
+
+// descendants returns the family of this process, which is a shim.
+func descendants() family {
+	self, _ := readProcess(os.Getpid())
+	return family{shim: self.pid, start: self.start}
+}
+
+// killCommand kills the command and all that it has started. The command must not be reaped yet.
+func killCommand(pid int) {
+	_ = unix.Kill(-pid, unix.SIGKILL)
+	descendants().kill()
+}
+
+// reapRest returns when the shim has no children, which proves that nothing of the command is left.
+func reapRest() {
+	for begin := time.Now(); time.Since(begin) < killPatience; {
+		pid, err := unix.Wait4(-1, nil, unix.WNOHANG, nil)
+		if errors.Is(err, unix.ECHILD) {
+			return
+		}
+		if pid == 0 {
+			descendants().kill()
+			time.Sleep(5 * time.Millisecond)
 		}
 	}
 }
 
-// sweep kills all remaining processes of a shim's session. The session ID is the shim's PID,
-// which may have been reused. So a process must also have the launch folder in its environment, or
-// run as the command's own user, whose environment the agent may not be able to read.
-func sweep(in localHandle) {
-	if in.BootID != bootID() {
-		return
+// exceeded reports whether the command has more processes and threads than it may.
+func (q Quota) exceeded() bool {
+	if all, _ := loadavg(); all > 0 && all <= q.MaxProcesses() {
+		return false // saves reading the process table
 	}
-	entries, err := os.ReadDir("/proc")
-	if err != nil {
-		return
+	return descendants().threads() > q.MaxProcesses()
+}
+
+// enter applies the quota and the mark of commands to this process.
+func (q Quota) enter() {
+	lowerLimit(unix.RLIMIT_FSIZE, uint64(q.MaxFileBytes()))
+	// The shim counts only now and then, so the kernel must hold a fork bomb until it does. The kernel
+	// counts all threads of the user, who may have others.
+	if all, _ := loadavg(); all > 0 {
+		lowerLimit(unix.RLIMIT_NPROC, uint64(all+2*q.MaxProcesses()))
 	}
-	mark := []byte(EnvLaunch + "=" + in.Dir + "\x00")
-	user := 0
-	if spec, err := readSpec(in.Dir); err == nil && spec.Limits != nil {
-		user = spec.Limits.User
-	}
-	for _, e := range entries {
-		pid, err := strconv.Atoi(e.Name())
-		if err != nil || pid == os.Getpid() {
-			continue
-		}
-		start, err := startTime(pid)
-		if err != nil {
-			continue
-		}
-		fields, err := statFields(pid)
-		if err != nil || fields[3] != strconv.Itoa(in.PID) {
-			continue
-		}
-		env, err := os.ReadFile("/proc/" + e.Name() + "/environ")
-		if (err != nil || !bytes.Contains(env, mark)) && (user == 0 || sandbox.UserOf(pid) != user) {
-			continue
-		}
-		if again, err := startTime(pid); err == nil && again == start {
-			_ = unix.Kill(pid, unix.SIGKILL)
-		}
+	for _, resource := range markLimits {
+		lowerLimit(resource, markValue)
 	}
 }

@@ -10,13 +10,14 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime"
-	"sync/atomic"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/tunemesh/tunemesh/contract"
 	"github.com/tunemesh/tunemesh/failpoint"
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
 // Files in Spec.Dir. The claim is created with link(2), so that only one of them succeeds: the
@@ -100,6 +101,7 @@ func runShim(dir string) error {
 		return err // an agent gave up on this start, or another shim runs
 	}
 	protectShim()
+	adoptOrphans()
 	_ = failpoint.At(failpoint.AfterStartClaimed)
 
 	exit := Exit{StartedAt: time.Now().UTC()}
@@ -113,26 +115,28 @@ func runShim(dir string) error {
 	me.Child = cmd.Process.Pid
 	me.ChildStart, _ = startTime(me.Child)
 	if err := writeJSON(filepath.Join(dir, claimFile), me); err != nil {
-		_ = unix.Kill(-me.Child, unix.SIGKILL)
+		killCommand(me.Child)
 		return err
 	}
 	oomBefore := oomKills()
-	stopped := &atomic.Bool{}
 	done := make(chan struct{})
-	forwarded := make(chan struct{})
+	watched := make(chan struct{})
 	go func() {
-		defer close(forwarded)
-		forward(dir, me.Child, signals, stopped, done)
+		defer close(watched)
+		exit.Stopped, exit.Fault = watch(dir, spec.Quota, me.Child, signals, done)
 	}()
 	awaitExit(me.Child)
 	close(done)
-	<-forwarded
+	<-watched
 	// The command is still a zombie, so its process group ID cannot be reused yet. Kill what it
 	// left behind, then reap it.
-	_ = unix.Kill(-me.Child, unix.SIGKILL)
+	if exit.Fault == nil && spec.Quota.exceeded() { // it may have ended because a fork failed
+		exit.Fault = spec.Quota.TooManyProcesses()
+	}
+	killCommand(me.Child)
 	describe(&exit, cmd)
-	exit.Stopped = stopped.Load()
-	exit.OOMKilled = exit.Signal == "SIGKILL" && !exit.Stopped && oomKills() > oomBefore
+	reapRest()
+	exit.OOMKilled = exit.Signal == "SIGKILL" && !exit.Stopped && exit.Fault == nil && oomKills() > oomBefore
 	exit.EndedAt = time.Now().UTC()
 	_ = failpoint.At(failpoint.AfterCommandEnd)
 	return writeJSON(filepath.Join(dir, exitFile), exit)
@@ -157,9 +161,10 @@ func startCommand(spec Spec) (*exec.Cmd, error) {
 	if err != nil {
 		return nil, err
 	}
-	if spec.Limits != nil {
+	if runtime.GOOS == "linux" || spec.Limits != nil {
 		return startLimited(spec, paths, in, out)
 	}
+	spec.Quota.enter() // the command inherits it
 	cmd := &exec.Cmd{Path: paths[0], Args: spec.Argv, Env: spec.Env, Dir: spec.WorkDir, Stdin: in, Stdout: out, Stderr: out, SysProcAttr: childAttributes()}
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", spec.Argv[0], err)
@@ -168,33 +173,42 @@ func startCommand(spec Spec) (*exec.Cmd, error) {
 	return cmd, nil
 }
 
-// forward passes SIGTERM on to the command's process group and sends SIGKILL after the grace.
-func forward(dir string, group int, signals <-chan os.Signal, stopped *atomic.Bool, done <-chan struct{}) {
+// countEvery is how often the command's processes are counted.
+const countEvery = time.Second
+
+// watch passes SIGTERM on to the command's process group. It kills the command after the grace, or if
+// it has too many processes. It returns when done is closed.
+func watch(dir string, quota Quota, pid int, signals <-chan os.Signal, done <-chan struct{}) (stopped bool, fault *contract.Error) {
 	var deadline <-chan time.Time
+	count := time.NewTicker(countEvery)
+	defer count.Stop()
 	for {
 		select {
 		case s := <-signals:
 			if s == syscall.SIGHUP { // the terminal was closed: keep running
 				continue
 			}
+			stopped = true
 			grace := readGrace(dir)
-			stopped.Store(true)
 			if grace > 0 {
-				_ = unix.Kill(-group, unix.SIGTERM)
-				deadline = time.After(grace)
-				continue
+				_ = unix.Kill(-pid, unix.SIGTERM)
 			}
-			_ = unix.Kill(-group, unix.SIGKILL)
+			deadline = time.After(grace)
 		case <-deadline:
-			_ = unix.Kill(-group, unix.SIGKILL)
+			killCommand(pid)
+		case <-count.C:
+			if quota.exceeded() {
+				fault = quota.TooManyProcesses()
+				killCommand(pid)
+			}
 		case <-done:
-			return
+			return stopped, fault
 		}
 	}
 }
 
 func readGrace(dir string) time.Duration {
-	data, err := os.ReadFile(filepath.Join(dir, graceFile))
+	data, err := stagefile.ReadFile(filepath.Join(dir, graceFile))
 	if err != nil {
 		return defaultGrace
 	}

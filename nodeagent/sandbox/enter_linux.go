@@ -49,7 +49,12 @@ func (l Limits) Enter(parent int) error {
 			return fmt.Errorf("sandbox: Landlock: %w", errno)
 		}
 	}
-	// A change of the user resets this signal. The parent may have died before.
+	return DieWith(parent) // last, because a change of the user resets it
+}
+
+// DieWith makes the kernel kill the process when parent ends, also after the calling thread has executed
+// a program. It returns an error if parent has ended already.
+func DieWith(parent int) error {
 	if err := unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(unix.SIGKILL), 0, 0, 0); err != nil {
 		return fmt.Errorf("sandbox: parent-death signal: %w", err)
 	}

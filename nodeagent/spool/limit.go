@@ -3,6 +3,7 @@ package spool
 import (
 	"fmt"
 	"os"
+	"syscall"
 )
 
 // Size returns the size of the file.
@@ -40,7 +41,7 @@ func (r *Reader) Over(keep int64) (Position, error) {
 	if at.Offset >= want {
 		return at, nil
 	}
-	ahead, err := Open(r.f.Name(), at, r.base)
+	ahead, err := Open(r.ctx, r.path, at, r.base)
 	if err != nil {
 		return r.base, err
 	}
@@ -63,13 +64,13 @@ func (r *Reader) Drop(base Position) error {
 	for len(r.mark) > 0 && r.mark[0].Offset < base.Offset {
 		r.mark = r.mark[1:]
 	}
-	w, err := os.OpenFile(r.f.Name(), os.O_RDWR, 0)
+	w, err := os.OpenFile(r.path, os.O_RDWR|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return fmt.Errorf("spool: %w", err)
 	}
 	defer w.Close()
 	if err := punch(w, base.Offset); err != nil {
-		return fmt.Errorf("spool: free %d bytes of %s: %w", base.Offset, r.f.Name(), err)
+		return fmt.Errorf("spool: free %d bytes of %s: %w", base.Offset, r.path, err)
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ func TestDroppingLinesFreesDiskSpace(t *testing.T) {
 	if err := os.WriteFile(path, []byte(strings.Repeat(strings.Repeat("x", 99)+"\n", 100_000)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r, err := spool.Open(path, spool.Position{}, spool.Position{})
+	r, err := spool.Open(t.Context(), path, spool.Position{}, spool.Position{})
 	if err != nil {
 		t.Fatal(err)
 	}

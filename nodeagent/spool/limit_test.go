@@ -30,7 +30,7 @@ func TestDroppedLinesBecomeOneGapAndOthersKeepTheirNumbers(t *testing.T) {
 		if err := os.WriteFile(path, []byte(b.String()), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		r, err := spool.Open(path, spool.Position{}, spool.Position{})
+		r, err := spool.Open(t.Context(), path, spool.Position{}, spool.Position{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -52,7 +52,7 @@ func TestDroppedLinesBecomeOneGapAndOthersKeepTheirNumbers(t *testing.T) {
 			t.Fatalf("%d bytes are left, %v; want at most %d", live, err, keep)
 		}
 		// Check the same reader, and a new one with the same base.
-		fresh, err := spool.Open(path, spool.Position{}, base)
+		fresh, err := spool.Open(t.Context(), path, spool.Position{}, base)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -2,10 +2,14 @@ package spool
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
+
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
 // MaxLine is how many bytes of a line are kept.
@@ -35,6 +39,8 @@ const markEvery = 256 << 10
 
 // Reader reads a growing file line by line. It is not safe for concurrent use.
 type Reader struct {
+	ctx  context.Context
+	path string
 	f    *os.File
 	next Position
 	base Position   // everything before was dropped
@@ -48,13 +54,13 @@ type Reader struct {
 }
 
 // Open opens a file at a position. The zero Position is the start. Next returns a gap for the
-// lines before base, which were dropped.
-func Open(path string, at, base Position) (*Reader, error) {
-	f, err := os.Open(path)
+// lines before base, which were dropped. When ctx ends, all reading fails, also within a line.
+func Open(ctx context.Context, path string, at, base Position) (*Reader, error) {
+	f, err := stagefile.Open(path)
 	if err != nil {
 		return nil, fmt.Errorf("spool: %w", err)
 	}
-	r := &Reader{f: f, buf: make([]byte, 64<<10), base: base}
+	r := &Reader{ctx: ctx, path: path, f: f, buf: make([]byte, 64<<10), base: base}
 	r.reset(at)
 	return r, nil
 }
@@ -87,7 +93,15 @@ func (r *Reader) Next(ended bool) (line Line, ok bool, err error) {
 	}
 	for {
 		if r.start == r.end {
-			n, err := r.f.ReadAt(r.buf, r.read)
+			if r.ctx.Err() != nil {
+				return Line{}, false, context.Cause(r.ctx)
+			}
+			if len(r.head) == MaxLine { // only the line's end matters now, and a hole has no newline
+				next := stagefile.NextData(r.f, r.read)
+				r.length += next - r.read
+				r.read = next
+			}
+			n, err := r.f.ReadAt(r.buf[:min(int64(len(r.buf)), math.MaxInt64-r.read)], r.read)
 			if err != nil && !errors.Is(err, io.EOF) {
 				return Line{}, false, fmt.Errorf("spool: line %d: %w", r.next.Seq, err)
 			}

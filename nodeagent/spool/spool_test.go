@@ -39,7 +39,7 @@ func TestAllReadersNumberLinesTheSame(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer f.Close()
-		r, err := spool.Open(path, spool.Position{}, spool.Position{})
+		r, err := spool.Open(t.Context(), path, spool.Position{}, spool.Position{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -69,7 +69,7 @@ func TestAllReadersNumberLinesTheSame(t *testing.T) {
 			if rapid.Bool().Draw(t, "reopen") {
 				at := r.Position()
 				r.Close()
-				if r, err = spool.Open(path, at, spool.Position{}); err != nil {
+				if r, err = spool.Open(t.Context(), path, at, spool.Position{}); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -96,7 +96,7 @@ func TestALongLineIsTruncatedAndTheNextOneIsNot(t *testing.T) {
 	if err := os.WriteFile(path, []byte(strings.Repeat("x", 10<<20)+"\nshort\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	r, err := spool.Open(path, spool.Position{}, spool.Position{})
+	r, err := spool.Open(t.Context(), path, spool.Position{}, spool.Position{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/tunemesh/tunemesh/nodeagent/cache"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher/remote"
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
 // transfers is how many files are transferred at the same time.
@@ -86,6 +87,8 @@ func fault(err error) *contract.Error {
 	switch {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return &contract.Error{Class: contract.ClassResources, Code: contract.CodeDiskFull, Message: fmt.Sprintf("the disk of the stage's machine is full: %v", err), Hint: "free disk space there, or give the worker a larger disk"}
+	case errors.Is(err, stagefile.ErrExcessive):
+		return &contract.Error{Class: contract.ClassUnsupported, Code: stagefile.CodeExcessive, Message: err.Error()}
 	case errors.Is(err, errAgentFull):
 		return &contract.Error{Class: contract.ClassResources, Code: contract.CodeDiskFull, Message: "the disk of the node agent is full, which collects the stage's files", Hint: "free disk space in the agent's data folder"}
 	case errors.Is(err, transfer.ErrCorrupt), errors.As(err, &status):

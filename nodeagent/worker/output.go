@@ -4,16 +4,17 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
-	"os"
 	"path/filepath"
 	"strconv"
 	"time"
 
 	"github.com/tunemesh/tunemesh/nodeagent/launcher/remote"
 	"github.com/tunemesh/tunemesh/nodeagent/spool"
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
 // outputPoll is how often the output is read even if inotify watches it.
@@ -22,7 +23,7 @@ const outputPoll = 100 * time.Millisecond
 // sendOutput sends the command's output as it grows, until ended is closed and all is sent. Before a
 // line that names a checkpoint, it sends the checkpoint, because the agent then uploads it.
 func (w *worker) sendOutput(ctx context.Context, path string, ended <-chan struct{}) error {
-	f, err := os.Open(path)
+	f, err := stagefile.Open(path)
 	if err != nil {
 		return err
 	}
@@ -40,6 +41,12 @@ func (w *worker) sendOutput(ctx context.Context, path string, ended <-chan struc
 		n, err := f.ReadAt(buf, at)
 		if err != nil && err != io.EOF {
 			return err
+		}
+		// The agent would have to store every zero of a sparse file.
+		if n == len(buf) {
+			if err := stagefile.CheckFile(ctx, f); err != nil {
+				return fmt.Errorf("standard output: %w", err)
+			}
 		}
 		piece, checkpoint := cut(buf[:n], over)
 		if len(piece) > 0 {

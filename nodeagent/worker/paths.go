@@ -86,7 +86,7 @@ func (p paths) translate(v any) any {
 // spec returns how to start the command on this machine.
 func (p paths) spec(from launcher.Spec) launcher.Spec {
 	s := launcher.Spec{Dir: p.part("launch"), WorkDir: p.here(from.WorkDir), Stdin: p.here(from.Stdin), Output: p.part("output.log"),
-		Niceness: from.Niceness, OOMScoreAdj: from.OOMScoreAdj}
+		Niceness: from.Niceness, OOMScoreAdj: from.OOMScoreAdj, Quota: from.Quota}
 	for _, arg := range from.Argv {
 		s.Argv = append(s.Argv, p.here(arg))
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher/remote"
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
 // checkpoints tracks which entries of the checkpoint folder the agent has. It compares names, sizes
@@ -31,23 +32,39 @@ type checkpoints struct {
 }
 
 // fingerprint describes the files of an entry.
-func (c *checkpoints) fingerprint(name string) (string, error) {
+func (c *checkpoints) fingerprint(ctx context.Context, name string) (string, error) {
 	h := sha256.New()
-	err := fs.WalkDir(os.DirFS(c.dir), name, func(p string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
-		}
-		info, err := d.Info()
-		if err == nil {
-			fmt.Fprintf(h, "%s\x00%d\x00%d\x00", p, info.Size(), info.ModTime().UnixNano())
-		}
-		return err
+	err := eachFile(ctx, c.dir, name, func(_ *os.Root, f stagefile.File) error {
+		fmt.Fprintf(h, "%s\x00%d\x00%d\x00", f.Path, f.Size, f.Modified.UnixNano())
+		return nil
 	})
 	return hex.EncodeToString(h.Sum(nil)), err
 }
 
+// eachFile calls visit for the regular files at or below name in a folder, unless they are refused.
+// Links may lead to files of the machine, so only those that stay within the folder are followed.
+func eachFile(ctx context.Context, dir, name string, visit func(*os.Root, stagefile.File) error) error {
+	root, err := stagefile.OpenFolder(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	if _, err := root.Stat(name); err != nil {
+		return errors.Join(fs.ErrNotExist, err) // also a link that leads out of the folder
+	}
+	list := stagefile.Listing{Root: root, SkipBrokenLinks: true}
+	files, err := list.Add(ctx, name)
+	if err == nil {
+		err = list.Check()
+	}
+	for i := 0; err == nil && i < len(files); i++ {
+		err = visit(root, files[i])
+	}
+	return err
+}
+
 // remember records that the agent has the entries that lie in the folder now.
-func (c *checkpoints) remember() error {
+func (c *checkpoints) remember(ctx context.Context) error {
 	entries, err := os.ReadDir(c.dir)
 	if err != nil {
 		return err
@@ -55,7 +72,7 @@ func (c *checkpoints) remember() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, e := range entries {
-		if c.have[e.Name()], err = c.fingerprint(e.Name()); err != nil {
+		if c.have[e.Name()], err = c.fingerprint(ctx, e.Name()); err != nil {
 			return err
 		}
 	}
@@ -74,10 +91,10 @@ func (c *checkpoints) names() []string {
 }
 
 // forget deletes a checkpoint that the agent has deleted, unless it has changed since.
-func (c *checkpoints) forget(name string) error {
+func (c *checkpoints) forget(ctx context.Context, name string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now, err := c.fingerprint(name)
+	now, err := c.fingerprint(ctx, name)
 	known := c.have[name]
 	delete(c.have, name)
 	if err != nil || now != known {
@@ -93,8 +110,12 @@ func (w *worker) sendCheckpoint(ctx context.Context, name string) error {
 	if c == nil {
 		return nil
 	}
-	now, err := c.fingerprint(name)
+	now, err := c.fingerprint(ctx, name)
 	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if errors.Is(err, stagefile.ErrExcessive) {
+		w.log.Warn("refusing checkpoint", "checkpoint", name, "error", err)
 		return nil
 	}
 	if err != nil {
@@ -129,6 +150,11 @@ func (w *worker) sendRest(ctx context.Context, parts []launcher.Part) error {
 		if err != nil {
 			return err
 		}
+		// Many entries must not get around the limits for one.
+		if _, err := c.fingerprint(ctx, "."); errors.Is(err, stagefile.ErrExcessive) {
+			w.log.Warn("refusing the remaining checkpoints", "error", err)
+			entries = nil
+		}
 		for _, e := range entries {
 			if err := w.sendCheckpoint(ctx, e.Name()); err != nil {
 				return err
@@ -146,35 +172,22 @@ func (w *worker) sendRest(ctx context.Context, parts []launcher.Part) error {
 	return nil
 }
 
-// sendTree sends the regular files below a folder. Links may lead to files of the machine, so only
-// those that stay within the folder are followed.
+// sendTree sends the regular files at or below name in a folder.
 func (w *worker) sendTree(ctx context.Context, part, dir, name string) error {
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return err
-	}
-	defer root.Close()
-	return fs.WalkDir(root.FS(), name, func(p string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
-		}
-		info, err := root.Stat(p)
-		if err != nil || !info.Mode().IsRegular() {
-			return nil // a socket, or a link that leads out of the folder
-		}
-		f, err := root.Open(p)
+	return eachFile(ctx, dir, name, func(root *os.Root, listed stagefile.File) error {
+		f, err := stagefile.OpenIn(root, listed.Path)
 		if err != nil {
 			return err
 		}
 		defer f.Close()
-		return w.sendFile(ctx, part, p, f)
+		return w.sendFile(ctx, part, listed.Path, f, listed.Size)
 	})
 }
 
 // sendFile sends a file in pieces. The agent says what it has, also after either side has restarted.
-func (w *worker) sendFile(ctx context.Context, part, name string, f *os.File) error {
+func (w *worker) sendFile(ctx context.Context, part, name string, f *os.File, size int64) error {
 	h := sha256.New()
-	size, err := io.Copy(h, f)
+	size, err := stagefile.Read(ctx, h, f, size)
 	if err != nil {
 		return err
 	}
@@ -182,7 +195,10 @@ func (w *worker) sendFile(ctx context.Context, part, name string, f *os.File) er
 	buf := make([]byte, min(size, remote.PieceSize))
 	for at, resends := int64(0), 0; ; {
 		n, err := f.ReadAt(buf[:min(size-at, int64(len(buf)))], at)
-		if err != nil && err != io.EOF {
+		if err == io.EOF {
+			return fmt.Errorf("%s shrinks while it is sent", name)
+		}
+		if err != nil {
 			return err
 		}
 		query.Set("offset", strconv.FormatInt(at, 10))

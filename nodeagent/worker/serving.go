@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"os"
 	"path/filepath"
 	"strconv"
 	"sync"
@@ -16,6 +15,7 @@ import (
 	"github.com/tunemesh/tunemesh/contract"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher/remote"
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
 // passRequests passes requests to the model that the command serves, if it serves one. It returns when
@@ -44,7 +44,7 @@ func (w *worker) awaitServing(ctx context.Context, parts []launcher.Part) (to co
 			if part.Use != launcher.UseScratch {
 				continue
 			}
-			data, err := os.ReadFile(filepath.Join(w.paths.part(part.Name), contract.ServingFile))
+			data, err := stagefile.ReadFile(filepath.Join(w.paths.part(part.Name), contract.ServingFile))
 			if err == nil && json.Unmarshal(data, &to) == nil {
 				return to, true
 			}

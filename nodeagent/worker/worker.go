@@ -142,7 +142,7 @@ func (w *worker) run(ctx, life context.Context, work remote.Work) (launcher.Exit
 		err = w.paths.document(spec.Stdin)
 	}
 	if err == nil && w.checkpoints != nil {
-		err = w.checkpoints.remember()
+		err = w.checkpoints.remember(life)
 	}
 	if err == nil {
 		err = os.WriteFile(spec.Output, nil, 0o640)
@@ -273,7 +273,7 @@ func (w *worker) beat(life context.Context, end context.CancelCauseFunc, patienc
 		}
 		for _, name := range orders.Delete {
 			if slices.Contains(b.Checkpoints, name) {
-				if err := w.checkpoints.forget(name); err != nil {
+				if err := w.checkpoints.forget(life, name); err != nil {
 					w.log.Warn("cannot delete an old checkpoint", "checkpoint", name, "error", err)
 				}
 			}
