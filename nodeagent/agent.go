@@ -184,20 +184,15 @@ func (a *Agent) recover(work context.Context) error {
 		}
 		log.Info("resuming attempt", "job", rec.Assignment.JobID, "stage", rec.Assignment.Stage.Name, "phase", rec.Phase)
 		_ = failpoint.At(failpoint.AfterStageAdopted)
-		if err := a.begin(work, rec, nil); err != nil {
-			return err
-		}
+		a.begin(work, rec, nil)
 	}
 	return nil
 }
 
 // begin starts the runner of an attempt. links is the assignment with its URLs, which the
 // record does not contain.
-func (a *Agent) begin(work context.Context, rec record, links *api.Assignment) error {
-	r, err := newRunner(a, rec, links)
-	if err != nil {
-		return err
-	}
+func (a *Agent) begin(work context.Context, rec record, links *api.Assignment) {
+	r := newRunner(a, rec, links)
 	a.mu.Lock()
 	a.runners[rec.Assignment.Fence] = r
 	a.mu.Unlock()
@@ -210,7 +205,6 @@ func (a *Agent) begin(work context.Context, rec record, links *api.Assignment) e
 			a.finished[rec.Assignment.Fence] = true
 		}
 	})
-	return nil
 }
 
 func (a *Agent) stopAll(why reason) {

@@ -84,14 +84,12 @@ func (a *Agent) accept(work context.Context, as api.Assignment) {
 	if err == nil {
 		err = failpoint.At(failpoint.AfterAttemptRecorded)
 	}
-	if err == nil {
-		err = a.begin(work, rec, &as)
-	}
 	if err != nil {
 		// The attempt stays assigned, so it is tried again with the next reply. If it never
 		// runs, the control plane gives up on it.
 		log.Error("cannot start attempt", "error", err)
 		return
 	}
+	a.begin(work, rec, &as)
 	log.Info("starting attempt", "attempt", as.Attempt)
 }

@@ -4,8 +4,10 @@ package nodeagent_test
 
 import (
 	"fmt"
+	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -42,7 +44,7 @@ func TestASparseEventFileDelaysNothing(t *testing.T) {
 		p.until("the line after the hole arrives", func() bool {
 			return slices.ContainsFunc(p.events[71], func(e api.Event) bool { return e.Message == "after" && e.SourceSeq == 3 })
 		})
-		if got := p.messages(71)[1]; !strings.HasSuffix(got, "bytes long]") {
+		if got := p.messages(71)[1]; !strings.Contains(got, "9663676") { // the line's length, whether it is cut or dropped
 			t.Fatalf("the stage made no hole: %.100q", got)
 		}
 		end()
@@ -73,6 +75,18 @@ func TestAFloodOfLinesDoesNotDelayACancel(t *testing.T) {
 	p.until("lines arrive", func() bool { return len(p.events[73]) > 2000 })
 	p.cancel(73)
 	if r := p.ended(73); r.State != api.AttemptCancelled {
+		t.Errorf("report %+v %+v", r, r.Error)
+	}
+}
+
+func TestACancelEndsTheWorkOnArtifacts(t *testing.T) {
+	p := newPlane(t)
+	p.stalls[http.MethodPut] = 1 // takes as long as reading huge files
+	p.assign(shell(78, `echo a > ../out/a`+deliverAll))
+	run(t, p, config(t.TempDir()))
+	p.until("the upload has begun", func() bool { return p.stalls[http.MethodPut] == 0 })
+	p.cancel(78)
+	if r := p.ended(78); r.State != api.AttemptCancelled {
 		t.Errorf("report %+v %+v", r, r.Error)
 	}
 }
@@ -114,6 +128,23 @@ func TestAFIFOInThePlaceOfAFileBlocksNothing(t *testing.T) {
 		s.p.assign(shell(75, `mkfifo serving.json; sleep 0.7; `+succeed))
 		s.run()
 		s.p.ended(75)
+	})
+	t.Run("the agent's own files, before it restarts", func(t *testing.T) {
+		p, c := newPlane(t), config(t.TempDir())
+		c.ShareAll = true
+		p.assign(shell(79, `echo up; until [ -e go ]; do sleep 0.02; done; `+succeed))
+		end := run(t, p, c)
+		p.until("it runs", func() bool { return len(p.events[79]) > 0 })
+		end()
+		attack := exec.Command("sh", "-c", `rm -f shipped.json sent.json; mkfifo shipped.json sent.json; touch scratch/go`)
+		attack.Dir = filepath.Join(c.Dir, "attempts", "79")
+		if err := attack.Run(); err != nil {
+			t.Fatal(err)
+		}
+		run(t, p, c)
+		if r := p.ended(79); r.State != api.AttemptSucceeded {
+			t.Errorf("report %+v %+v", r, r.Error)
+		}
 	})
 	t.Run("a checkpoint that the agent has hashed already", func(t *testing.T) {
 		p, c := newPlane(t), config(t.TempDir())

@@ -175,11 +175,7 @@ const resendTurn = 10 * time.Second
 func (a *Agent) resendSpool(ctx context.Context, k keptSpool) (over, answered bool) {
 	p := a.spoolPaths(k.Fence)
 	log := a.cfg.Logger.With("job", k.Job, "stage", k.Stage, "fence", k.Fence)
-	ship, err := loadShipped(p.shipped())
-	if err != nil {
-		log.Warn("cannot read the position of a kept spool", "error", err)
-		return false, true
-	}
+	ship := loadShipped(p.shipped())
 	reader, err := spool.Open(ctx, p.events(), ship.position(), ship.base())
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, true

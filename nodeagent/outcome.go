@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/contract"
@@ -142,6 +143,18 @@ func (r *runner) uploadArtifacts(ctx context.Context, result contract.Result) ([
 	if len(result.Artifacts) == 0 {
 		return nil, nil
 	}
+	// The control plane takes no artifacts from a cancelled attempt, and reading them may take long.
+	done := make(chan struct{})
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer close(done)
+	watching.Go(func() {
+		select {
+		case <-r.cancelled:
+			r.stop(reasonStale)
+		case <-done:
+		}
+	})
 	root, err := stagefile.OpenFolder(r.p.out())
 	if err != nil {
 		return nil, err
@@ -168,11 +181,11 @@ func (r *runner) uploadArtifacts(ctx context.Context, result contract.Result) ([
 	if err := r.hashFiles(ctx, list, files); err != nil {
 		return nil, unreadable("the artifacts", err)
 	}
-	done, err := r.upload(ctx, "", files)
+	stored, err := r.upload(ctx, "", files)
 	if err != nil && ctx.Err() == nil && !errors.Is(err, errStale) {
 		return nil, stageFault(contract.ClassTransient, "UPLOAD_FAILED", "cannot upload the stage's artifacts: %v", err)
 	}
-	return done, err
+	return stored, err
 }
 
 // unreadable returns the error for artifacts that the agent cannot read, or refuses to.

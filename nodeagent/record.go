@@ -2,9 +2,7 @@ package nodeagent
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -171,19 +169,18 @@ const saveEvery = 100 * time.Millisecond
 // uploaded, the oldest are skipped.
 const keptCheckpoints = 8
 
-func loadShipped(path string) (*shipped, error) {
+// maxSkipped limits how many skipped checkpoints are remembered for deletion. Others stay until the
+// stage has succeeded.
+const maxSkipped = 1000
+
+// loadShipped never fails, because a stage that has tampered with the file must not keep the agent
+// from starting.
+func loadShipped(path string) *shipped {
 	s := &shipped{path: path, wake: make(chan struct{}, 1)}
-	data, err := stagefile.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return s, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("nodeagent: %w", err)
-	}
-	if json.Unmarshal(data, &s.state) != nil {
+	if data, err := stagefile.ReadFile(path); err != nil || json.Unmarshal(data, &s.state) != nil {
 		s.state = shippedState{} // send everything again: the server drops duplicates
 	}
-	return s, nil
+	return s
 }
 
 func (s *shipped) position() spool.Position {
@@ -232,6 +229,7 @@ func (s *shipped) announce(name, needed string) {
 	s.state.Checkpoints = append(slices.DeleteFunc(s.state.Checkpoints, func(n string) bool { return n == name }), name)
 	if over := len(s.state.Checkpoints) - keptCheckpoints; over > 0 {
 		s.state.Skipped = append(s.state.Skipped, s.state.Checkpoints[:over]...)
+		s.state.Skipped = s.state.Skipped[max(0, len(s.state.Skipped)-maxSkipped):]
 		s.state.Checkpoints = s.state.Checkpoints[over:]
 	}
 	select {

@@ -67,19 +67,11 @@ type runner struct {
 	lines uint64 // number of output lines, once all are sent
 }
 
-func newRunner(a *Agent, rec record, links *api.Assignment) (*runner, error) {
+func newRunner(a *Agent, rec record, links *api.Assignment) *runner {
 	p := a.attemptPaths(rec.Assignment.Fence)
-	s, err := loadShipped(p.shipped())
-	if err != nil {
-		return nil, err
-	}
-	sent, err := loadSent(p.sent())
-	if err != nil {
-		return nil, err
-	}
 	as := rec.Assignment
 	r := &runner{
-		a: a, as: as, links: links, p: p, ship: s, sent: sent, rec: rec, user: rec.User,
+		a: a, as: as, links: links, p: p, ship: loadShipped(p.shipped()), sent: loadSent(p.sent()), rec: rec, user: rec.User,
 		log:          a.cfg.Logger.With("job", as.JobID, "stage", as.Stage.Name, "fence", as.Fence),
 		processEnded: make(chan struct{}), running: make(chan struct{}), stopping: make(chan struct{}), stale: make(chan struct{}),
 		cancelled: make(chan struct{}),
@@ -87,7 +79,7 @@ func newRunner(a *Agent, rec record, links *api.Assignment) (*runner, error) {
 	if rec.Reason != "" {
 		close(r.stopping)
 	}
-	return r, nil
+	return r
 }
 
 // stop asks the attempt to stop. It does not block. Only the first reason counts, except for

@@ -2,9 +2,7 @@ package nodeagent
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"strings"
 	"sync"
 	"time"
@@ -40,19 +38,12 @@ type sentFile struct {
 // from the record is sent again.
 const sentEvery = 500 * time.Millisecond
 
-func loadSent(path string) (*sentFiles, error) {
-	s := &sentFiles{path: path, files: map[string]sentFile{}}
-	data, err := stagefile.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return s, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("nodeagent: %w", err)
-	}
-	if json.Unmarshal(data, &s.files) != nil || s.files == nil {
+func loadSent(path string) *sentFiles {
+	s := &sentFiles{path: path}
+	if data, err := stagefile.ReadFile(path); err != nil || json.Unmarshal(data, &s.files) != nil || s.files == nil {
 		s.files = map[string]sentFile{} // send everything again
 	}
-	return s, nil
+	return s
 }
 
 func sentKey(checkpoint string, f api.UploadFile) string {

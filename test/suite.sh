@@ -60,7 +60,7 @@ security) #     every route against everybody; a rogue node, stage and web page;
   attack ./controlplane/state TheAuditLog EveryManipulation ARestoreContinues
   attack ./controlplane/audit ManyRefused
   attack ./nodeagent AStageReachesNothing
-  attack ./nodeagent ASparseEventFile AFloodOfLines HostileFiles AFIFOInThePlace AStageThatReachesALimit DetachedProcessesEnd
+  attack ./nodeagent ASparseEventFile AFloodOfLines ACancelEndsTheWork HostileFiles AFIFOInThePlace AStageThatReachesALimit DetachedProcessesEnd
   attack ./nodeagent/launcher NothingOutlives AStageCannotDodge AForkBomb
   attack ./nodeagent/stagefile ASwappedFile
   TUNEMESH_E2E=1 attack ./test/e2e ACustomStageCannotRead
