@@ -44,7 +44,8 @@ func TestASparseEventFileDelaysNothing(t *testing.T) {
 		p.until("the line after the hole arrives", func() bool {
 			return slices.ContainsFunc(p.events[71], func(e api.Event) bool { return e.Message == "after" && e.SourceSeq == 3 })
 		})
-		if got := p.messages(71)[1]; !strings.Contains(got, "9663676") { // the line's length, whether it is cut or dropped
+		// The line with the hole is either cut or dropped.
+		if got := p.messages(71)[1]; !strings.HasPrefix(got, "\x00") && !strings.Contains(got, "9663676") {
 			t.Fatalf("the stage made no hole: %.100q", got)
 		}
 		end()
@@ -81,7 +82,7 @@ func TestAFloodOfLinesDoesNotDelayACancel(t *testing.T) {
 
 func TestACancelEndsTheWorkOnArtifacts(t *testing.T) {
 	p := newPlane(t)
-	p.stalls[http.MethodPut] = 1 // takes as long as reading huge files
+	p.stalls = map[string]int{http.MethodPut: 1} // takes as long as reading huge files
 	p.assign(shell(78, `echo a > ../out/a`+deliverAll))
 	run(t, p, config(t.TempDir()))
 	p.until("the upload has begun", func() bool { return p.stalls[http.MethodPut] == 0 })

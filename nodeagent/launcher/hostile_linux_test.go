@@ -90,17 +90,22 @@ func TestTheEndOfACommandSparesTheDetachedProcessesOfAnother(t *testing.T) {
 
 // Without isolation, a command has the user id of its shim.
 func TestAStageCannotDodgeAStopThroughItsShim(t *testing.T) {
-	for name, script := range map[string]string{
-		"it suspends the shim":      `kill -STOP $PPID; echo up; while [ -e alive ]; do kill -STOP $PPID; done`,
-		"it forges the exit record": `echo {} > e; mv e launch/exit.json; echo up; eval "$STAY"`,
-		"a FIFO as the exit record": `mkfifo launch/exit.json; echo up; eval "$STAY"`,
-		"a folder as the grace":     `mkdir launch/grace; echo up; eval "$STAY"`,
+	for name, c := range map[string]struct {
+		script string
+		stop   bool // otherwise it pretends to have ended
+	}{
+		"it suspends the shim":      {`kill -STOP $PPID; echo up; while [ -e alive ]; do kill -STOP $PPID; done`, true},
+		"a folder as the grace":     {`mkdir launch/grace; echo up; eval "$STAY"`, true},
+		"it forges the exit record": {`echo {} > e; mv e launch/exit.json; echo up; eval "$STAY"`, false},
+		"a FIFO as the exit record": {`mkfifo launch/exit.json; echo up; eval "$STAY"`, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			x, nothingLeft := hostile(t, `trap '' TERM; `+script, launcher.Quota{})
+			x, nothingLeft := hostile(t, `trap '' TERM; until grep -q child launch/shim.json; do sleep 0.01; done; `+c.script, launcher.Quota{})
 			shim := x.shimPID()
-			_ = x.l.Stop(x.handle, 100*time.Millisecond) // some of the attacks make it fail
+			if c.stop {
+				_ = x.l.Stop(x.handle, 100*time.Millisecond) // an attack may make it fail
+			}
 			done := make(chan struct{})
 			go func() { _, _ = x.l.Wait(t.Context(), x.handle); close(done) }()
 			select {
