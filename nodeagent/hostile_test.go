@@ -97,7 +97,7 @@ func TestHostileFilesOfAStageAreRefusedAtOnce(t *testing.T) {
 	for name, c := range map[string]struct{ script, code string }{
 		"a sparse artifact":      {`truncate -s 900G ../out/a` + deliverAll, "FILES_REFUSED"},
 		"many small sparse ones": {`cd ../out; truncate -s 900M $(seq 900)` + deliverAll, "FILES_REFUSED"},
-		"many links to one file": {`cd ../out; head -c 8M /dev/urandom > a; for i in $(seq 200); do ln -s a $i; done` + deliverAll, "FILES_REFUSED"},
+		"many links to one file": {`cd ../out; yes | head -c 8M > a; seq 200 | xargs -n1 ln -s a` + deliverAll, "FILES_REFUSED"},
 		"deep folders":           {`mkdir -p ../out/$(seq -s / 200)` + deliverAll, "FILES_REFUSED"},
 		"a sparse result":        {`truncate -s 900G "$TUNEMESH_RESULT"`, "BAD_RESULT FILES_REFUSED"},
 		"a FIFO as the result":   {`mkfifo "$TUNEMESH_RESULT"`, "BAD_RESULT CRASHED"},
