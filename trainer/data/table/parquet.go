@@ -42,6 +42,9 @@ func openParquet(in *input, o Options) (reader Reader, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := checkSchema(f, size, o); err != nil {
+		return nil, err
+	}
 	file, err := parquet.OpenFile(f, size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true), parquet.ReadBufferSize(bufferSize))
 	if err != nil {
 		return nil, fault(o, "BAD_PARQUET", "the Parquet file is damaged: "+err.Error(), "the file may be truncated; upload it again")

@@ -124,7 +124,10 @@ func leafText(c *parquet.Column, v parquet.Value) (text string, ok bool) {
 	case *format.TimestampType:
 		return timestamp(t, v.Int64()).UTC().Format("2006-01-02T15:04:05.999999999"), true
 	case *format.DecimalType:
-		return decimal(v, int(t.Scale)), true
+		if v.Kind() == parquet.Int32 || v.Kind() == parquet.Int64 || len(v.ByteArray()) <= maxDecimalBytes {
+			return decimal(v, int(t.Scale)), true
+		}
+		kind = nil // it is no number
 	case *format.IntType:
 		if !t.IsSigned && v.Kind() == parquet.Int32 {
 			return strconv.FormatUint(uint64(v.Uint32()), 10), true
