@@ -18,6 +18,7 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/inference/inferencepb"
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
 	"github.com/tunemesh/tunemesh/trainer/lm/template"
+	"github.com/tunemesh/tunemesh/trainer/lm/tokenizer"
 )
 
 const (
@@ -124,7 +125,8 @@ func (s *Server) Answer(ctx context.Context, in *inferencepb.GenerateRequest, pi
 	return finish, nil
 }
 
-func (s *Server) generate(ctx context.Context, in *inferencepb.GenerateRequest, send func(piece string) error) (*inferencepb.Finish, error) {
+func (s *Server) generate(ctx context.Context, in *inferencepb.GenerateRequest, send func(piece string) error) (_ *inferencepb.Finish, err error) {
+	defer tokenizer.Recover(&err)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the computation if a stop string ends the text
 	r, err := s.prepare(ctx, in)
@@ -203,7 +205,8 @@ func (s *Server) Room(in *inferencepb.GenerateRequest) (int, error) {
 	return s.model.Network.Config().MaxPositions - len(tokens), err
 }
 
-func (s *Server) tokens(in *inferencepb.GenerateRequest) ([]int32, error) {
+func (s *Server) tokens(in *inferencepb.GenerateRequest) (_ []int32, err error) {
+	defer tokenizer.Recover(&err)
 	if len(in.GetMessages()) == 0 {
 		return s.model.Tokenizer.Encode(in.GetPrompt(), true), nil
 	}

@@ -19,7 +19,9 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/tuned"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/dlclark/regexp2.runClock")) // it ends by itself after seconds
+}
 
 // load loads a model in a precision.
 func load(t *testing.T, f tuned.Files, precision string) *inference.Loaded {

@@ -186,6 +186,7 @@ func (m *charsmap) longest(s string) string {
 		}
 		b.WriteString(s[done:at])
 		b.WriteString(text)
+		checkGrowth(len(s), b.Len())
 		at += length
 		done = at
 	}
@@ -219,6 +220,7 @@ func (m *charsmap) clusters(s string) string {
 		if len(cluster) < longCluster {
 			if _, text, ok := m.match(cluster, false); ok {
 				b.WriteString(text)
+				checkGrowth(len(s), b.Len())
 				continue
 			}
 		}
@@ -228,6 +230,7 @@ func (m *charsmap) clusters(s string) string {
 				char = text
 			}
 			b.WriteString(char)
+			checkGrowth(len(s), b.Len())
 		}
 	}
 	return b.String()

@@ -19,6 +19,24 @@ type decoderFunc func([]string) []string
 
 func (f decoderFunc) decode(ts []string) []string { return f(ts) }
 
+// decoders is a sequence. It limits the growth of the text.
+type decoders []decoder
+
+func (seq decoders) decode(ts []string) []string {
+	size := func() (n int) {
+		for _, t := range ts {
+			n += len(t)
+		}
+		return n
+	}
+	before := size()
+	for _, d := range seq {
+		ts = d.decode(ts)
+		checkGrowth(before, size())
+	}
+	return ts
+}
+
 type decoderConfig struct {
 	Type           string            `json:"type"`
 	Decoders       []json.RawMessage `json:"decoders"`
@@ -58,10 +76,10 @@ func parseDecoder(raw json.RawMessage) (decoder, error) {
 			return nil, fmt.Errorf("decoder Strip: content %q is not one character", c.Content)
 		}
 		return each(func(_ int, s string) string {
-			for range max(c.Start, 0) {
+			for range min(c.Start, len(s)) {
 				s = strings.TrimPrefix(s, c.Content)
 			}
-			for range max(c.Stop, 0) {
+			for range min(c.Stop, len(s)) {
 				s = strings.TrimSuffix(s, c.Content)
 			}
 			return s
@@ -93,22 +111,15 @@ func parseDecoder(raw json.RawMessage) (decoder, error) {
 			return out
 		}), nil
 	case "Sequence":
-		var seq []decoder
+		var seq decoders
 		for _, raw := range c.Decoders {
 			d, err := parseDecoder(raw)
 			if err != nil {
 				return nil, err
 			}
-			if d != nil {
-				seq = append(seq, d)
-			}
+			seq = flatten(seq, d)
 		}
-		return decoderFunc(func(ts []string) []string {
-			for _, d := range seq {
-				ts = d.decode(ts)
-			}
-			return ts
-		}), nil
+		return seq, nil
 	}
 	return nil, unsupported("decoder", c.Type)
 }

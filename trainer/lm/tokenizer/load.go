@@ -74,18 +74,21 @@ func Parse(data []byte) (*Tokenizer, error) {
 	return t, nil
 }
 
-func parse(data []byte) (*Tokenizer, error) {
+func parse(data []byte) (_ *Tokenizer, err error) {
+	defer Recover(&err)
 	var c fileConfig
 	if err := json.Unmarshal(data, &c); err != nil {
 		return nil, jsonfault.Explain(data, err)
 	}
 	t := &Tokenizer{}
-	var err error
 	if t.model, t.unigram, err = parseModel(c.Model); err != nil {
 		return nil, err
 	}
 	if t.normalizer, err = parseNormalizer(c.Normalizer); err != nil {
 		return nil, err
+	}
+	if t.normalizer != nil {
+		t.normalizer = flatten(normalizers{}, t.normalizer)
 	}
 	if t.pretokenizer, err = parsePretokenizer(c.PreTokenizer); err != nil {
 		return nil, err
@@ -121,6 +124,7 @@ func parse(data []byte) (*Tokenizer, error) {
 	t.border = borderOf(t.normalizer)
 	t.parts = Parts{notNull(c.Normalizer), notNull(c.PreTokenizer)}
 	t.byteLevel = usesByteLevel(c.PreTokenizer) || usesByteLevel(c.Normalizer)
+	t.probe()
 	return t, nil
 }
 

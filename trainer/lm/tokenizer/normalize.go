@@ -18,6 +18,18 @@ type normalizerFunc func(string) string
 
 func (f normalizerFunc) normalize(s string) string { return f(s) }
 
+// normalizers is a sequence. It limits the growth of the text.
+type normalizers []normalizer
+
+func (seq normalizers) normalize(s string) string {
+	before := len(s)
+	for _, n := range seq {
+		s = n.normalize(s)
+		checkGrowth(before, len(s))
+	}
+	return s
+}
+
 type normalizerConfig struct {
 	Type        string            `json:"type"`
 	Normalizers []json.RawMessage `json:"normalizers"`
@@ -101,22 +113,15 @@ func parseNormalizer(raw json.RawMessage) (normalizer, error) {
 	case "ByteLevel":
 		return normalizerFunc(toPrintable), nil
 	case "Sequence":
-		var seq []normalizer
+		var seq normalizers
 		for _, raw := range c.Normalizers {
 			n, err := parseNormalizer(raw)
 			if err != nil {
 				return nil, err
 			}
-			if n != nil {
-				seq = append(seq, n)
-			}
+			seq = flatten(seq, n)
 		}
-		return normalizerFunc(func(s string) string {
-			for _, n := range seq {
-				s = n.normalize(s)
-			}
-			return s
-		}), nil
+		return seq, nil
 	}
 	return nil, unsupported("normalizer", c.Type)
 }
@@ -136,6 +141,7 @@ func replaceAll(s string, p matchFinder, with string) string {
 	for _, m := range p.find(s) {
 		b.WriteString(s[at:m[0]])
 		b.WriteString(with)
+		checkGrowth(len(s), b.Len())
 		at = m[1]
 	}
 	if at == 0 {

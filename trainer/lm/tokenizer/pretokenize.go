@@ -24,6 +24,24 @@ type pretokenizerFunc func([]word) []word
 
 func (f pretokenizerFunc) pretokenize(ws []word) []word { return f(ws) }
 
+// pretokenizers is a sequence. It limits the growth of the text.
+type pretokenizers []pretokenizer
+
+func (seq pretokenizers) pretokenize(ws []word) []word {
+	size := func() (n int) {
+		for _, w := range ws {
+			n += len(w.text)
+		}
+		return n
+	}
+	before := size()
+	for _, p := range seq {
+		ws = p.pretokenize(ws)
+		checkGrowth(before, size())
+	}
+	return ws
+}
+
 type pretokenizerConfig struct {
 	Type             string            `json:"type"`
 	Pretokenizers    []json.RawMessage `json:"pretokenizers"`
@@ -80,22 +98,15 @@ func parsePretokenizer(raw json.RawMessage) (pretokenizer, error) {
 	case "Metaspace":
 		return metaspacePretokenizer(c)
 	case "Sequence":
-		var seq []pretokenizer
+		var seq pretokenizers
 		for _, raw := range c.Pretokenizers {
 			p, err := parsePretokenizer(raw)
 			if err != nil {
 				return nil, err
 			}
-			if p != nil {
-				seq = append(seq, p)
-			}
+			seq = flatten(seq, p)
 		}
-		return pretokenizerFunc(func(ws []word) []word {
-			for _, p := range seq {
-				ws = p.pretokenize(ws)
-			}
-			return ws
-		}), nil
+		return seq, nil
 	}
 	return nil, unsupported("pre-tokenizer", c.Type)
 }

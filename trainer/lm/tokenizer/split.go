@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/dlclark/regexp2"
@@ -66,10 +67,21 @@ func compileRegex(expr string) (matchFinder, error) {
 	if err != nil {
 		return nil, fmt.Errorf("regular expression: %w", err)
 	}
+	re.MatchTimeout = matchTime
 	return regex{re}, nil
 }
 
 func (r regex) find(s string) [][2]int {
+	for range 2 { // the first try may have taken long only because the process was paused
+		if out, ok := r.findInTime(s); ok {
+			return out
+		}
+	}
+	panic(&CostError{fmt.Sprintf("the tokenizer's regular expression %.80q takes too long on a text of %d bytes", r.re, len(s))})
+}
+
+func (r regex) findInTime(s string) (_ [][2]int, ok bool) {
+	start, allowed := time.Now(), matchTime+time.Duration(len(s))*matchTimePerByte
 	runes := []rune(s)
 	var out [][2]int
 	byteAt, runeAt := 0, 0 // regexp2 returns offsets in runes
@@ -81,13 +93,15 @@ func (r regex) find(s string) [][2]int {
 	}
 	m, err := r.re.FindRunesMatch(runes)
 	for ; m != nil && err == nil; m, err = r.re.FindNextMatch(m) {
+		if time.Since(start) > allowed {
+			return nil, false
+		}
 		if m.Length > 0 {
 			begin := offset(m.Index)
 			out = append(out, [2]int{begin, offset(m.Index + m.Length)})
 		}
 	}
-	// The only possible error is a timeout, and none is set.
-	return out
+	return out, err == nil // the only possible error is a timeout
 }
 
 // runeClass matches single runes.

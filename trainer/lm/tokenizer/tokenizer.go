@@ -40,7 +40,7 @@ type Parts struct {
 // Encode returns the ids of text. It recognises special tokens in the text. With
 // addSpecial, it adds the post-processor's tokens (bos, eos) before and after it. Invalid
 // UTF-8 becomes U+FFFD. Encode ignores the settings for truncation and padding in a
-// tokenizer.json.
+// tokenizer.json. See CostError for hostile tokenizers.
 func (t *Tokenizer) Encode(text string, addSpecial bool) []int32 {
 	return t.AppendEncode(make([]int32, 0, len(text)/3+len(t.prefix)+len(t.suffix)), text, addSpecial)
 }

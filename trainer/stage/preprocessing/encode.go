@@ -10,6 +10,7 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/data/records"
 	"github.com/tunemesh/tunemesh/trainer/data/sample"
 	"github.com/tunemesh/tunemesh/trainer/lm/template"
+	"github.com/tunemesh/tunemesh/trainer/lm/tokenizer"
 )
 
 // encoder turns batches of records into samples. It is safe for concurrent use.
@@ -146,6 +147,9 @@ func (e *encoder) parts(s *sample.Sample) (out []sample.Sample) {
 
 func badExample(file string, row int64, err error) *contract.Error {
 	fault := &contract.Error{Class: contract.ClassBadInput, Code: "BAD_EXAMPLE", File: file, Row: row, Message: err.Error(), Hint: "change or remove this row, or set template in the job's config to another chat template"}
+	if costly := (*tokenizer.CostError)(nil); errors.As(err, &costly) {
+		fault.Hint = "choose another base model, or remove this row"
+	}
 	if errors.Is(err, template.ErrNoToolCalls) {
 		fault.Hint = "choose a base model whose chat template supports tools, such as Qwen2.5-0.5B-Instruct, or set template in the job's config to chatml"
 	}
@@ -154,7 +158,8 @@ func badExample(file string, row int64, err error) *contract.Error {
 
 // encode sets the tokens and the loss ranges of s and reuses its slices. mask is a buffer
 // that the caller keeps between calls.
-func (e *encoder) encode(r *records.Record, s *sample.Sample, mask *[]bool, n *notes) error {
+func (e *encoder) encode(r *records.Record, s *sample.Sample, mask *[]bool, n *notes) (err error) {
+	defer tokenizer.Recover(&err)
 	segments, err := e.prompt.segments(r, s.Target, n)
 	if err != nil {
 		return err

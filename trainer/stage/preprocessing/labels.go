@@ -7,6 +7,7 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/data/records"
 	"github.com/tunemesh/tunemesh/trainer/data/table"
 	"github.com/tunemesh/tunemesh/trainer/lm/template"
+	"github.com/tunemesh/tunemesh/trainer/lm/tokenizer"
 )
 
 // labelTokens holds the number of tokens of each label of a classification, by class,
@@ -27,7 +28,10 @@ func countLabels(s *survey, p *prompter) (labelTokens, error) {
 		if err != nil {
 			return nil, badExample(s.file, s.classes.All[class].FirstRow, fmt.Errorf("label %s: %w", table.Quoted(name), err))
 		}
-		_, mask := template.Tokens(p.model.encoder, segments)
+		mask, err := lossMask(p.model.encoder, segments)
+		if err != nil {
+			return nil, badExample(s.file, s.classes.All[class].FirstRow, fmt.Errorf("label %s: %w", table.Quoted(name), err))
+		}
 		for _, loss := range mask {
 			if loss {
 				out[class]++
@@ -35,6 +39,12 @@ func countLabels(s *survey, p *prompter) (labelTokens, error) {
 		}
 	}
 	return out, nil
+}
+
+func lossMask(t *tokenizer.Tokenizer, segments []template.Segment) (mask []bool, err error) {
+	defer tokenizer.Recover(&err)
+	_, mask = template.Tokens(t, segments)
+	return mask, nil
 }
 
 // longest returns the class with the longest label, or -1 without labels.

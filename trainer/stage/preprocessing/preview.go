@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -154,11 +153,11 @@ func (e *encoder) show(batch []records.Record, most int) (out []contract.Preview
 		}
 		segments, err := e.prompt.segments(r, s.Target, nil)
 		if err != nil {
-			return nil, fmt.Errorf("row %d: %w", r.Row, err)
+			return nil, badExample(e.survey.file, r.Row, err)
 		}
 		var mask []bool
 		if err := e.encode(r, &s, &mask, nil); err != nil {
-			return nil, fmt.Errorf("row %d: %w", r.Row, err)
+			return nil, badExample(e.survey.file, r.Row, err)
 		}
 		p := contract.PreviewSample{Row: r.Row, Split: [splits]string{"train", "validation", "test"}[where], Tokens: len(s.Tokens), LossTokens: s.LossTokens(),
 			IDs: s.Tokens, Loss: s.Loss}
@@ -168,7 +167,7 @@ func (e *encoder) show(batch []records.Record, most int) (out []contract.Preview
 		if s.Rejected != nil {
 			other := withRejected(r)
 			if segments, err = e.prompt.segments(&other, "", nil); err != nil {
-				return nil, fmt.Errorf("row %d: %w", r.Row, err)
+				return nil, badExample(e.survey.file, r.Row, err)
 			}
 			p.Rejected = pieces(segments)
 			p.Rejected = p.Rejected[max(0, slices.IndexFunc(p.Rejected, func(p contract.PreviewPiece) bool { return p.Loss })):]
