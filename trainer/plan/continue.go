@@ -13,19 +13,40 @@ import (
 // allLinear stands for all modules together.
 const allLinear = "all-linear"
 
-// Continue takes rank, alpha, rsLoRA and target modules from the adapter that the training
-// starts from, because its weights are valid only with them. c must have its defaults;
-// document is the adapter_config.json. If the job sets one of them differently, the
-// *contract.Error names the field and both values. Dropout is not taken over.
-func Continue(c contract.Config, document []byte) (contract.TrainingConfig, []Setting, error) {
+// Adapter holds the settings that an adapter's weights are valid with.
+type Adapter struct {
+	Rank    int
+	Alpha   float64
+	RSLoRA  bool
+	Targets []string
+}
+
+// ParseAdapter reads an adapter_config.json. Its error is a *contract.Error.
+func ParseAdapter(document []byte) (Adapter, error) {
 	a, err := adapter.ParseConfig(document)
 	if err != nil {
-		return c.Training, nil, refused("training.init_adapter", err.Error())
+		return Adapter{}, refused("training.init_adapter", err.Error())
 	}
 	targets, err := modules(a.TargetModules)
 	if err != nil {
-		return c.Training, nil, refused("training.init_adapter", "the adapter's target_modules: "+err.Error())
+		return Adapter{}, refused("training.init_adapter", "the adapter's target_modules: "+err.Error())
 	}
+	return Adapter{Rank: a.Rank, Alpha: a.Alpha, RSLoRA: a.UseRSLoRA, Targets: targets}, nil
+}
+
+// Continue is ParseAdapter followed by Inherit.
+func Continue(c contract.Config, document []byte) (contract.TrainingConfig, []Setting, error) {
+	a, err := ParseAdapter(document)
+	if err != nil {
+		return c.Training, nil, err
+	}
+	return Inherit(c, a)
+}
+
+// Inherit takes rank, alpha, rsLoRA and target modules from the adapter that the training
+// starts from. c must have its defaults. If the job sets one of them differently, the
+// *contract.Error names the field and both values. Dropout is not taken over.
+func Inherit(c contract.Config, a Adapter) (contract.TrainingConfig, []Setting, error) {
 	wanted, err := modules(c.Training.TargetModules)
 	if err != nil {
 		return c.Training, nil, refused("training.target_modules", err.Error())
@@ -38,8 +59,8 @@ func Continue(c contract.Config, document []byte) (contract.TrainingConfig, []Se
 	}{
 		{"training.rank", strconv.Itoa(t.Rank), strconv.Itoa(a.Rank), t.Rank == a.Rank},
 		{"training.alpha", number(t.Alpha), number(a.Alpha), t.Alpha == a.Alpha},
-		{"training.use_rslora", strconv.FormatBool(t.RSLoRA), strconv.FormatBool(a.UseRSLoRA), t.RSLoRA == a.UseRSLoRA},
-		{"training.target_modules", strings.Join(wanted, ","), strings.Join(targets, ","), slices.Equal(wanted, targets)},
+		{"training.use_rslora", strconv.FormatBool(t.RSLoRA), strconv.FormatBool(a.RSLoRA), t.RSLoRA == a.RSLoRA},
+		{"training.target_modules", strings.Join(wanted, ","), strings.Join(a.Targets, ","), slices.Equal(wanted, a.Targets)},
 	} {
 		if !c.Given(s.field) {
 			settings = append(settings, Setting{Field: s.field, Value: s.adapter, Reason: "from the initial adapter"})
@@ -47,7 +68,7 @@ func Continue(c contract.Config, document []byte) (contract.TrainingConfig, []Se
 			return c.Training, nil, refused(s.field, fmt.Sprintf("is %s, but the initial adapter was trained with %s", s.job, s.adapter))
 		}
 	}
-	t.Rank, t.Alpha, t.RSLoRA, t.TargetModules = a.Rank, a.Alpha, a.UseRSLoRA, targets
+	t.Rank, t.Alpha, t.RSLoRA, t.TargetModules = a.Rank, a.Alpha, a.RSLoRA, a.Targets
 	return t, settings, nil
 }
 

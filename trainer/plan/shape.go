@@ -75,6 +75,9 @@ func ParseShape(data []byte) (Shape, error) {
 			return Shape{}, fmt.Errorf("plan: config.json: %s is %d: want 1 to %d", name, n, 1<<22)
 		}
 	}
+	if s.KVHeads < 1 || s.KVHeads > 1<<22 || s.Context < 1 {
+		return Shape{}, fmt.Errorf("plan: config.json: num_key_value_heads is %d and max_position_embeddings is %d: want positive sizes", s.KVHeads, s.Context)
+	}
 	return s, nil
 }
 
