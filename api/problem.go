@@ -36,6 +36,7 @@ const (
 	ProblemInvalid      = problems + "invalid"
 	ProblemKeyReused    = problems + "key-reused"
 	ProblemNotStored    = problems + "not-stored"
+	ProblemTooCostly    = problems + "too-costly"
 	ProblemUnauthorized = problems + "unauthorized"
 	ProblemChallenge    = problems + "challenge"
 	ProblemForbidden    = problems + "forbidden"
@@ -90,7 +91,8 @@ var ProblemTypes = []ProblemType{
 	{ProblemInvalid, 422, "Fields or parameters are invalid, unknown or missing. errors lists them all, with their paths."},
 	{ProblemKeyReused, 422, "The Idempotency-Key belongs to another request. Use a new key for each new request, and the same key only to repeat one."},
 	{ProblemNotStored, 422, "The object store lacks a file that the request names. Upload it first."},
-	{ProblemTooMany, 429, "You have sent too many requests in the last minute, there were too many requests with wrong tokens from your address, or your token has too many open event streams. Repeat the request after Retry-After."},
+	{ProblemTooCostly, 422, "Reading a dataset, or the tokenizer or chat template of a model, took more memory or time than the server allows. The detail names the files and the limit. Repeating the request does not help."},
+	{ProblemTooMany, 429, "You have sent too many requests in the last minute, there were too many requests with wrong tokens from your address, your token has too many open event streams, or too many of your previews are waiting. Repeat the request after Retry-After."},
 	{ProblemInternal, 500, "A fault in Tunemesh. The server's log has the details. Please report it."},
 	{ProblemNotLeader, 503, "The cluster is choosing a leader, which takes a second or two. Repeat the request after Retry-After. If outcome is unknown, the change may have taken effect: repeat it with the same key."},
 	{ProblemOverloaded, 503, "The server or its object store is overloaded, or its disk is full. Repeat the request after Retry-After."},

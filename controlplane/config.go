@@ -12,7 +12,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/artifacts"
-	"github.com/tunemesh/tunemesh/controlplane/rest"
+	"github.com/tunemesh/tunemesh/controlplane/reader"
 	"github.com/tunemesh/tunemesh/controlplane/wording"
 )
 
@@ -84,8 +84,8 @@ type Config struct {
 	// NoBackups ignores the schedule of the backups, for a throw-away copy of another mesh.
 	NoBackups bool
 
-	// Preview describes datasets. Without it, the API has no previews.
-	Preview rest.Preview
+	// Reader reads people's files in child processes. Only tests leave it out; see rest.Config.
+	Reader *reader.Pool
 	// Wording names the language model that words the assistant's answers. Without an address, the
 	// rules word them.
 	Wording wording.Config

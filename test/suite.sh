@@ -63,6 +63,11 @@ security) #     every route against everybody; a rogue node, stage and web page;
   attack ./controlplane/state WhatAChangeOfAnAccount AStaleLogin AStalePassword AStaleLink
   attack ./controlplane/auth ForgedMarks CollectedMarks
   attack ./cli TheCommandLineStaysAKnown
+  attack ./controlplane/reader AReaderIsStopped AReaderGetsNoSecrets AReaderEndsWithItsServer ReadersOfOneWorkspace NobodyGetsAllPlaces AFullQueue
+  attack ./cmd/tunemesh HostileFiles
+  attack ./trainer/data/table ACostlyParquet
+  attack ./trainer/lm/tokenizer CostlyRules
+  attack ./test/rules AServerParsesNoFiles
   attack ./controlplane/state TheAuditLog EveryManipulation ARestoreContinues
   attack ./controlplane/audit ManyRefused
   attack ./nodeagent AStageReachesNothing

@@ -4,6 +4,7 @@ import (
 	"os"
 
 	"github.com/tunemesh/tunemesh/controlplane/artifacts/s3server"
+	"github.com/tunemesh/tunemesh/controlplane/reader"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
 )
 
@@ -12,6 +13,7 @@ const (
 	childS3   = "s3-child"
 	childShim = "shim"
 	childStep = "doctor-step"
+	childRead = "reader"
 )
 
 // runChild runs a hidden subcommand. ours is false if the arguments name none.
@@ -24,6 +26,8 @@ func runChild(args []string) (code int, ours bool) {
 		return s3server.Main(), true
 	case childShim:
 		return launcher.ShimMain(args[1:]), true
+	case childRead:
+		return reader.Main(previewForAPI), true
 	case childStep:
 		return stepMain(os.Stdout), true
 	}

@@ -103,6 +103,7 @@ them, use "tunemesh cluster settings".`,
 	redisFlag(cmd, &c.redisURL)
 	wordingFlags(cmd, &c.wording)
 	eventFlags(cmd, &c.events)
+	c.readers.define(cmd)
 	f.logs.define(cmd, "info")
 	return cmd
 }

@@ -63,6 +63,7 @@ using that one, unless you add --server with the address of this mesh.`,
 	redisFlag(cmd, &c.redisURL)
 	wordingFlags(cmd, &c.wording)
 	eventFlags(cmd, &c.events)
+	c.readers.define(cmd)
 	stageFlags(cmd, &c.stages)
 	f.StringVar(&c.metricsAddr, "metrics-addr", "", "`ADDRESS` on which to serve the agent's /metrics (default: not served)")
 	logs.define(cmd, "warn")

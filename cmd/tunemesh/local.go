@@ -48,6 +48,7 @@ type localConfig struct {
 	redisURL                       string
 	wording                        wording.Config // for the assistant; without an address, off
 	events                         controlplane.EventsConfig
+	readers                        readerFlags
 	metricsAddr                    string           // of the agent; empty to disable metrics
 	stages                         nodeagent.Config // what stages may touch; see stageFlags
 	log                            *slog.Logger
@@ -69,7 +70,7 @@ func serverConfig(c localConfig) (controlplane.Config, error) {
 		S3Child:      []string{self, childS3},
 		Models:       map[string]controlplane.BundledModel{models.MiniName: {Files: models.Mini(), Parameters: models.MiniParameters, License: models.MiniLicense}},
 		DefaultModel: models.MiniName,
-		Preview:      previewForAPI,
+		Reader:       c.readers.pool(self, c.log),
 		Wording:      c.wording,
 		Version:      build(),
 		Log:          c.log,

@@ -10,7 +10,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/cli"
 	"github.com/tunemesh/tunemesh/contract"
-	"github.com/tunemesh/tunemesh/controlplane/rest"
+	"github.com/tunemesh/tunemesh/controlplane/reader"
 	"github.com/tunemesh/tunemesh/models"
 	"github.com/tunemesh/tunemesh/trainer/stage/preprocessing"
 )
@@ -28,8 +28,8 @@ func previewDataset(ctx context.Context, r cli.PreviewRequest) (*contract.Previe
 	return p, nil
 }
 
-// previewForAPI implements the previews of the API.
-func previewForAPI(ctx context.Context, r rest.PreviewRequest) (*contract.Preview, error) {
+// previewForAPI implements the previews of the API. It runs in a reader, never in the server.
+func previewForAPI(ctx context.Context, r reader.PreviewRequest) (*contract.Preview, error) {
 	return preview(ctx, cli.PreviewRequest{File: r.Path, Name: r.Name, ModelDir: r.ModelDir, Config: r.Config, Samples: r.Samples}, r.Findings)
 }
 

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"reflect"
 	"slices"
@@ -18,6 +17,7 @@ import (
 	"github.com/tunemesh/tunemesh/assistant"
 	"github.com/tunemesh/tunemesh/contract"
 	"github.com/tunemesh/tunemesh/controlplane/events"
+	"github.com/tunemesh/tunemesh/controlplane/reader"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 	"github.com/tunemesh/tunemesh/results"
 )
@@ -118,12 +118,8 @@ func (s *Server) detectTask(ctx context.Context, in *detectIn) (*one[api.TaskAdv
 	var out api.TaskAdvice
 	var err error
 	switch {
-	case b.DatasetID != "" && s.Preview != nil:
-		p, fault := s.preview(ctx, b.DatasetID, PreviewRequest{Samples: 20, Findings: 200})
-		if fault != nil {
-			return nil, fault
-		}
-		out, err = s.compareTask(ctx, b.DatasetID, assistant.OfPreview(p))
+	case b.DatasetID != "" && s.Reader.Previews():
+		_, out, err = s.preview(ctx, b.DatasetID, reader.Options{Samples: 20, Findings: 200, Advise: true, Compare: true})
 	case len(b.Samples) > 0:
 		var lines bytes.Buffer
 		for i, row := range b.Samples {
@@ -132,9 +128,9 @@ func (s *Server) detectTask(ctx context.Context, in *detectIn) (*one[api.TaskAdv
 			}
 			lines.WriteByte('\n')
 		}
-		out, err = assistant.Detect(ctx, "samples.jsonl", lines.Bytes())
+		out, err = s.Reader.Detect(ctx, s.asker(ctx, ""), "samples.jsonl", lines.Bytes())
 	case b.Text != "":
-		out, err = assistant.Detect(ctx, cmp.Or(b.Name, "data"), []byte(b.Text))
+		out, err = s.Reader.Detect(ctx, s.asker(ctx, ""), cmp.Or(b.Name, "data"), []byte(b.Text))
 	default:
 		return nil, fault("samples", "is missing: send some rows, the beginning of a file as text, or a dataset_id")
 	}
@@ -143,28 +139,6 @@ func (s *Server) detectTask(ctx context.Context, in *detectIn) (*one[api.TaskAdv
 	}
 	s.word(&out.Advice)
 	return &one[api.TaskAdvice]{out}, nil
-}
-
-// sampleBytes is how much of a dataset is read to guess its task.
-const sampleBytes = 256 << 10
-
-// compareTask returns the task that a job finds for a dataset, or a better one that its first rows show.
-func (s *Server) compareTask(ctx context.Context, id string, found api.TaskAdvice) (api.TaskAdvice, error) {
-	d, err := s.view(ctx).Dataset(id)
-	if err != nil {
-		return found, err
-	}
-	file, err := s.Objects.Get(ctx, api.BucketDatasets, d.Key)
-	if err != nil {
-		return found, fmt.Errorf("read dataset: %w", err)
-	}
-	defer file.Close()
-	head, err := io.ReadAll(io.LimitReader(file, sampleBytes))
-	if err != nil {
-		return found, fmt.Errorf("read dataset: %w", err)
-	}
-	out, err := assistant.Detect(ctx, d.Name, head)
-	return assistant.Better(found, out), err
 }
 
 type explainIn struct{ Body api.MetricsRequest }

@@ -13,6 +13,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/assistant"
 	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/controlplane/reader"
 	"github.com/tunemesh/tunemesh/results"
 	"github.com/tunemesh/tunemesh/trainer/plan"
 )
@@ -64,7 +65,7 @@ func (s *Server) suggestConfig(ctx context.Context, in *suggestIn) (*one[api.Con
 // sizeOf returns how much data there is.
 func (s *Server) sizeOf(ctx context.Context, r api.ConfigRequest) (api.PlanData, assistant.Data, error) {
 	data := assistant.Data{Task: r.TaskType, Language: r.Language}
-	if r.Data != nil || r.DatasetID == "" || s.Preview == nil {
+	if r.Data != nil || r.DatasetID == "" || !s.Reader.Previews() {
 		var size api.PlanData
 		if r.Data != nil {
 			size = *r.Data
@@ -72,11 +73,10 @@ func (s *Server) sizeOf(ctx context.Context, r api.ConfigRequest) (api.PlanData,
 		data.Samples = size.Samples
 		return size, data, nil
 	}
-	p, err := s.preview(ctx, r.DatasetID, PreviewRequest{Config: r.Config, Samples: 20})
+	p, found, err := s.preview(ctx, r.DatasetID, reader.Options{Config: r.Config, Samples: 20, Advise: true})
 	if err != nil {
 		return api.PlanData{}, data, err
 	}
-	found := assistant.OfPreview(p)
 	data.Task, data.Language, data.Samples = cmp.Or(data.Task, found.TaskType), cmp.Or(data.Language, found.Language), p.Samples
 	return api.PlanData{Samples: p.Samples, Tokens: p.Tokens}, data, nil
 }

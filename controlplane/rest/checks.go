@@ -12,6 +12,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/controlplane/reader"
 )
 
 const (
@@ -25,7 +26,7 @@ const (
 
 // checkRoutes registers the check of a dataset.
 func (s *Server) checkRoutes() {
-	if s.Preview == nil {
+	if !s.Reader.Previews() {
 		return
 	}
 	add(s, api.RoleUser, op("POST", "/api/v1/datasets/{id}/checks", tagDatasets, "check-dataset", "Check what a job would find in a dataset", func(o *huma.Operation) {
@@ -50,7 +51,8 @@ func (s *Server) checkDataset(ctx context.Context, in *checkIn) (*one[api.Datase
 		return nil, err
 	}
 	p, err := s.checks.get(in.ID, in.Body.Config, func() (*contract.Preview, error) {
-		return s.preview(ctx, in.ID, PreviewRequest{Config: in.Body.Config, Findings: checkedRows})
+		p, _, err := s.preview(ctx, in.ID, reader.Options{Config: in.Body.Config, Findings: checkedRows})
+		return p, err
 	})
 	if err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/controlplane/reader"
 	"github.com/tunemesh/tunemesh/controlplane/rest"
 )
 
@@ -64,14 +65,14 @@ func TestADryRunDeletesNothingAndNamesDependents(t *testing.T) {
 func TestAChecksRowsComeInPages(t *testing.T) {
 	reads := 0
 	m := newMesh(t, func(c *rest.Config) {
-		c.Preview = func(_ context.Context, r rest.PreviewRequest) (*contract.Preview, error) {
+		c.Reader = reader.Unprotected(func(_ context.Context, r reader.PreviewRequest) (*contract.Preview, error) {
 			reads++
 			p := &contract.Preview{Rows: 250, Findings: map[string]int64{"missing": 250}}
 			for i := range int64(250) {
 				p.FoundRows = append(p.FoundRows, contract.PreviewRow{Row: i + 2, LeftOut: true, Findings: []contract.PreviewFinding{{Code: "missing", LeftOut: true, Message: "has no text"}}})
 			}
 			return p, nil
-		}
+		})
 	})
 	user := m.client(api.RoleUser)
 	d := upload(t, user, "t.csv", "text,label\na,b\n")

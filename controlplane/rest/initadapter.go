@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/controlplane/reader"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 	"github.com/tunemesh/tunemesh/trainer/plan"
 )
@@ -19,8 +19,6 @@ const (
 	adapterFolder     = "adapter/"
 	adapterConfigFile = adapterFolder + "adapter_config.json"
 )
-
-const maxAdapterConfig = 1 << 20
 
 // checkAdapters checks every training.init_adapter of a job. It must name a job of this mesh
 // that has made an adapter for the same base model.
@@ -131,13 +129,19 @@ func (s *Server) inheritAdapter(ctx context.Context, view state.View, c contract
 	if id == "" {
 		return c.Training, nil, nil
 	}
-	document, err := s.adapterConfig(ctx, view, id)
-	if err != nil {
+	adapter, err := s.readAdapter(ctx, view, id)
+	var stopped *reader.LimitError
+	var fault *contract.Error
+	switch {
+	case errors.As(err, &stopped):
+		return c.Training, nil, &contract.Error{Field: "training.init_adapter", Message: stopped.Error(), Hint: "choose another job"}
+	case errors.As(err, &fault):
+		return c.Training, nil, fault
+	case err != nil:
 		s.Log.Info("cannot check a job's init_adapter now", "adapter_of", id, "error", err)
 		return c.Training, nil, nil
 	}
-	t, settings, err := plan.Continue(c, document)
-	var fault *contract.Error
+	t, settings, err := plan.Inherit(c, adapter)
 	if errors.As(err, &fault) {
 		return t, nil, fault
 	}
@@ -145,22 +149,16 @@ func (s *Server) inheritAdapter(ctx context.Context, view state.View, c contract
 	return t, append([]plan.Setting{from}, settings...), nil
 }
 
-func (s *Server) adapterConfig(ctx context.Context, view state.View, id string) ([]byte, error) {
+func (s *Server) readAdapter(ctx context.Context, view state.View, id string) (plan.Adapter, error) {
 	stage, err := adapterOf(view, id)
 	if err != nil {
-		return nil, err
+		return plan.Adapter{}, err
 	}
-	a := stage.Artifacts[slices.IndexFunc(stage.Artifacts, isAdapterConfig)]
-	r, err := s.Objects.Get(ctx, a.Bucket, a.Key)
+	data, err := s.configFile(ctx, stage.Artifacts[slices.IndexFunc(stage.Artifacts, isAdapterConfig)])
 	if err != nil {
-		return nil, err
+		return plan.Adapter{}, fmt.Errorf("%s of job %s: %w", adapterConfigFile, id, err)
 	}
-	defer r.Close()
-	data, err := io.ReadAll(io.LimitReader(r, maxAdapterConfig))
-	if err != nil {
-		return nil, fmt.Errorf("%s of job %s: %w", a.Name, id, err)
-	}
-	return data, nil
+	return s.Reader.Adapter(ctx, s.asker(ctx, ""), id, data)
 }
 
 // trainingConfig returns the config of a training stage with defaults, and the path of the

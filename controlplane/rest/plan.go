@@ -5,14 +5,16 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/oklog/ulid/v2"
+	"golang.org/x/sync/singleflight"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/controlplane/reader"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 	"github.com/tunemesh/tunemesh/trainer/plan"
 )
@@ -21,12 +23,15 @@ import (
 // set. The real length is unknown because the data are not tokenized yet.
 const assumedLength = 512
 
-const maxModelConfig = 1 << 20
-
-// shapeCache keeps the shapes of base models by the models' SHA-256.
+// shapeCache keeps what readers have found in the configs of base models, by the models' SHA-256.
 type shapeCache struct {
-	mu      sync.Mutex
-	byModel map[string]plan.Shape
+	byModel sync.Map           // of readShape
+	reading singleflight.Group // a workspace's jobs on a new model need only one reader
+}
+
+type readShape struct {
+	shape plan.Shape
+	err   error
 }
 
 func (s *Server) planRoutes() {
@@ -79,7 +84,9 @@ func (s *Server) plan(ctx context.Context, view state.View, c *state.CreateJob, 
 			continue
 		}
 		shape, err := s.modelShape(ctx, view, c.Model)
-		if err != nil {
+		if stopped := (*reader.LimitError)(nil); errors.As(err, &stopped) {
+			return out, append(faults, api.FieldError{Field: "config.model", Message: stopped.Error()})
+		} else if err != nil {
 			s.Log.Info("cannot plan a job now", "job", c.Spec.ID, "model", c.Model, "error", err)
 			continue
 		}
@@ -172,33 +179,31 @@ func (s *Server) modelShape(ctx context.Context, view state.View, name string) (
 	if err != nil {
 		return plan.Shape{}, err
 	}
-	s.shapes.mu.Lock()
-	shape, ok := s.shapes.byModel[model.SHA256]
-	s.shapes.mu.Unlock()
-	if ok {
-		return shape, nil
-	}
 	i := slices.IndexFunc(model.Files, func(a api.Artifact) bool { return a.Name == "config.json" })
 	if i < 0 {
 		return plan.Shape{}, fmt.Errorf("model %s has no config.json", name)
 	}
-	r, err := s.Objects.Get(ctx, model.Files[i].Bucket, model.Files[i].Key)
-	if err != nil {
-		return plan.Shape{}, err
+	if known, ok := s.shapes.byModel.Load(model.SHA256); ok {
+		return known.(readShape).shape, known.(readShape).err
 	}
-	defer r.Close()
-	data, err := io.ReadAll(io.LimitReader(r, maxModelConfig))
-	if err != nil {
-		return plan.Shape{}, fmt.Errorf("model %s: config.json: %w", name, err)
+	who := s.asker(ctx, api.ModelWorkspace(name))
+	read := s.shapes.reading.DoChan(who.Workspace+" "+model.SHA256, func() (any, error) {
+		ctx, cancel := context.WithTimeout(s.closing, time.Minute) // other requests may wait for the same result
+		defer cancel()
+		data, err := s.configFile(ctx, model.Files[i])
+		if err != nil {
+			return plan.Shape{}, fmt.Errorf("model %s: config.json: %w", name, err)
+		}
+		shape, err := s.Reader.Shape(ctx, who, name, data)
+		if refused := (*contract.Error)(nil); err == nil || errors.As(err, &refused) {
+			s.shapes.byModel.Store(model.SHA256, readShape{shape, err})
+		}
+		return shape, err
+	})
+	select {
+	case r := <-read:
+		return r.Val.(plan.Shape), r.Err
+	case <-ctx.Done():
+		return plan.Shape{}, ctx.Err()
 	}
-	if shape, err = plan.ParseShape(data); err != nil {
-		return plan.Shape{}, err
-	}
-	s.shapes.mu.Lock()
-	defer s.shapes.mu.Unlock()
-	if s.shapes.byModel == nil {
-		s.shapes.byModel = map[string]plan.Shape{}
-	}
-	s.shapes.byModel[model.SHA256] = shape
-	return shape, nil
 }

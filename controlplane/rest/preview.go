@@ -1,30 +1,19 @@
 package rest
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/reader"
+	"github.com/tunemesh/tunemesh/controlplane/state"
 )
-
-// Preview reads a data file as a job with this config would, and describes the result.
-type Preview func(ctx context.Context, r PreviewRequest) (*contract.Preview, error)
-
-// PreviewRequest is the input of a Preview.
-type PreviewRequest struct {
-	Path, Name string // of the file; the name's extension tells the format
-	ModelDir   string // with the tokenizer of the base model; "": the bundled one
-	Config     json.RawMessage
-	Samples    int // number of samples to show
-	Findings   int // number of rows with findings to list
-}
 
 type previewIn struct {
 	ID   string `path:"id" maxLength:"256"`
@@ -37,105 +26,81 @@ type previewIn struct {
 // previewDataset reads a dataset with the code of the stages. If a job could not use it, the
 // preview has the reason in its faults.
 func (s *Server) previewDataset(ctx context.Context, in *previewIn) (*one[contract.Preview], error) {
-	p, err := s.preview(ctx, in.ID, PreviewRequest{Config: in.Body.Config, Samples: in.Body.Samples})
+	p, _, err := s.preview(ctx, in.ID, reader.Options{Config: in.Body.Config, Samples: in.Body.Samples})
 	if err != nil {
 		return nil, err
 	}
 	return &one[contract.Preview]{*p}, nil
 }
 
-// preview reads a dataset. If its file is bad, the preview has the reason in its faults.
-func (s *Server) preview(ctx context.Context, dataset string, r PreviewRequest) (*contract.Preview, error) {
-	config, err := contract.ParseConfig(r.Config, true)
+// preview has a dataset read. If its file is bad, the preview has the reason in its faults.
+func (s *Server) preview(ctx context.Context, dataset string, o reader.Options) (_ *contract.Preview, advice api.TaskAdvice, _ error) {
+	config, err := contract.ParseConfig(o.Config, true)
 	if err != nil {
-		return nil, fault("config", "%s", err)
+		return nil, advice, fault("config", "%s", err)
 	}
 	d, err := s.view(ctx).Dataset(dataset)
 	if err != nil {
-		return nil, err
+		return nil, advice, err
 	}
-	select { // one at a time, because a preview uses all cores
-	case s.previews <- struct{}{}:
-		defer func() { <-s.previews }()
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-	file, err := s.download(ctx, api.BucketDatasets, d.Key)
-	if err != nil {
-		return nil, err
-	}
-	defer os.Remove(file)
-	r.Path, r.Name = file, d.Name
-	if config.Model != "" {
-		if r.ModelDir, err = os.MkdirTemp("", "tunemesh-preview-"); err != nil {
-			return nil, err
+	model := reader.Model{Name: config.Model}
+	if model.Name != "" {
+		m, err := s.view(ctx).Model(model.Name)
+		if err != nil {
+			return nil, advice, fault("config.model", "there is no model %q", model.Name)
 		}
-		defer os.RemoveAll(r.ModelDir)
-		if err := s.tokenizer(ctx, config.Model, r.ModelDir); err != nil {
-			return nil, err
+		for _, f := range m.Files {
+			if slices.Contains(contract.PreviewModelFiles, f.Name) {
+				model.Files = append(model.Files, s.fileToRead(f))
+			}
 		}
 	}
-	p, err := s.Preview(ctx, r)
+	data := s.fileToRead(api.Artifact{Name: d.Name, Size: d.Size, Bucket: api.BucketDatasets, Key: d.Key})
+	ctx, stop := s.untilClose(ctx)
+	defer stop()
+	p, advice, err := s.Reader.Preview(ctx, s.asker(ctx, state.HomeOf(d.Workspace)), data, model, o)
 	var refused *contract.Error
 	switch {
-	case errors.As(err, &refused) && refused.Class == contract.ClassConfig:
-		return nil, fault("config."+refused.Field, "%s", refused.Message)
-	case errors.As(err, &refused) && refused.Class == contract.ClassBadInput:
-		return withoutNulls(contract.Preview{File: d.Name, Columns: refused.Columns[:min(len(refused.Columns), 64)], Faults: []contract.PreviewFault{contract.NewPreviewFault("dataset", refused)}}), nil
+	case errors.As(err, &refused) && (refused.Class == contract.ClassConfig || refused.Class == contract.ClassUnsupported):
+		return nil, advice, fault("config."+refused.Field, "%s", refused.Message)
 	case err != nil:
-		return nil, err
+		return nil, advice, err
 	}
-	return withoutNulls(*p), nil
-}
-
-// withoutNulls returns a preview whose lists are empty, not null.
-func withoutNulls(p contract.Preview) *contract.Preview {
-	if p.Shown == nil {
+	if p.Shown == nil { // lists are empty, not null
 		p.Shown = []contract.PreviewSample{}
 	}
 	if p.Dropped == nil {
 		p.Dropped = map[string]int64{}
 	}
-	return &p
+	return p, advice, nil
 }
 
-// tokenizer copies the files of a base model that tell how it reads texts, and how long they can be.
-func (s *Server) tokenizer(ctx context.Context, model, dir string) error {
-	m, err := s.view(ctx).Model(model)
-	if err != nil {
-		return fault("config.model", "there is no model %q", model)
-	}
-	for _, f := range m.Files {
-		if !slices.Contains(contract.PreviewModelFiles, f.Name) {
-			continue
-		}
-		file, err := s.download(ctx, f.Bucket, f.Key)
-		if err != nil {
-			return err
-		}
-		if err := os.Rename(file, filepath.Join(dir, f.Name)); err != nil {
-			os.Remove(file)
-			return err
-		}
-	}
-	return nil
+func (s *Server) fileToRead(a api.Artifact) reader.File {
+	open := func(ctx context.Context) (io.ReadCloser, error) { return s.Objects.Get(ctx, a.Bucket, a.Key) }
+	return reader.File{Name: a.Name, Size: a.Size, Open: open}
 }
 
-// download copies an object to a temporary file.
-func (s *Server) download(ctx context.Context, bucket, key string) (path string, err error) {
-	object, err := s.Objects.Get(ctx, bucket, key)
+// maxConfigFile is how many bytes of the config of a model or an adapter are read.
+const maxConfigFile = 1 << 20
+
+// configFile returns the config of a model or an adapter, for a reader.
+func (s *Server) configFile(ctx context.Context, a api.Artifact) ([]byte, error) {
+	r, err := s.Objects.Get(ctx, a.Bucket, a.Key)
 	if err != nil {
-		return "", fmt.Errorf("read %s: %w", key, err)
+		return nil, err
 	}
-	defer object.Close()
-	f, err := os.CreateTemp("", "tunemesh-preview-")
-	if err != nil {
-		return "", err
+	defer r.Close()
+	return io.ReadAll(io.LimitReader(r, maxConfigFile))
+}
+
+// asker returns whose share of the readers a request uses. All tokens and sessions of a person have the
+// same one. Without a workspace, it is the first that the caller may use.
+func (s *Server) asker(ctx context.Context, workspace string) reader.Asker {
+	if workspace == "" {
+		if all := s.view(ctx).Workspaces(); len(all) > 0 {
+			workspace = all[0].Name
+		}
 	}
-	_, err = io.Copy(f, object)
-	if err = errors.Join(err, f.Close()); err != nil {
-		os.Remove(f.Name())
-		return "", fmt.Errorf("read %s: %w", key, err)
-	}
-	return f.Name(), nil
+	caller := auth.Caller(ctx)
+	return reader.Asker{Workspace: workspace, Person: cmp.Or(caller.UserID, caller.Parent, caller.ID)}
 }

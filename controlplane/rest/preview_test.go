@@ -10,6 +10,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/controlplane/reader"
 	"github.com/tunemesh/tunemesh/controlplane/rest"
 )
 
@@ -18,11 +19,11 @@ import (
 func TestAPreviewReadsTheTokenizerOfTheModel(t *testing.T) {
 	var read string
 	m := newMesh(t, func(c *rest.Config) {
-		c.Preview = func(_ context.Context, r rest.PreviewRequest) (*contract.Preview, error) {
+		c.Reader = reader.Unprotected(func(_ context.Context, r reader.PreviewRequest) (*contract.Preview, error) {
 			config, err := os.ReadFile(filepath.Join(r.ModelDir, "config.json"))
 			read = string(config)
 			return &contract.Preview{}, err
-		}
+		})
 	})
 	c, files := m.client(api.RoleUser), weights("x")
 	announced := list(files)

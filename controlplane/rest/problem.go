@@ -16,6 +16,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/consensus"
+	"github.com/tunemesh/tunemesh/controlplane/reader"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -72,6 +73,7 @@ func (s *Server) asProblem(err error) error {
 	var done *problemError
 	var domain *state.Error
 	var given *api.Problem
+	var stopped *reader.LimitError
 	switch {
 	case err == nil:
 		return nil
@@ -94,6 +96,14 @@ func (s *Server) asProblem(err error) error {
 			return problem(http.StatusUnprocessableEntity, api.ProblemInvalid, "%s", domain.Message)
 		}
 		return fault(domain.Field, "%s", domain.Message)
+	case errors.As(err, &stopped):
+		p := problem(http.StatusUnprocessableEntity, api.ProblemTooCostly, "%s", stopped)
+		p.Hint = "if you trust the files, read them on your own machine with `tunemesh dataset preview`, or try a part of the data"
+		return p
+	case errors.Is(err, reader.ErrBusy):
+		p := problem(http.StatusTooManyRequests, api.ProblemTooMany, "%s", err)
+		p.Hint = "wait until your earlier previews and checks have ended"
+		return p
 	case errors.Is(err, consensus.ErrUnknownOutcome):
 		p := problem(http.StatusServiceUnavailable, api.ProblemNotLeader, "the server does not know whether this change took effect")
 		p.Outcome = "unknown"

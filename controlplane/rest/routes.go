@@ -29,7 +29,7 @@ func (s *Server) routes() {
 	add(s, api.RoleViewer, op("GET", "/api/v1/datasets", tagDatasets, "list-datasets", "List datasets, newest first", datasetOrder.sorts), s.listDatasets)
 	add(s, api.RoleViewer, op("GET", "/api/v1/datasets/{id}", tagDatasets, "get-dataset", "Get a dataset"), s.getDataset)
 	add(s, api.RoleUser, op("GET", "/api/v1/datasets/{id}/file", tagDatasets, "get-dataset-file", "Get a presigned URL of a dataset's file"), s.getDatasetFile)
-	if s.Preview != nil {
+	if s.Reader.Previews() {
 		add(s, api.RoleUser, op("POST", "/api/v1/datasets/{id}/preview", tagDatasets, "preview-dataset", "Preview what a job would train on", func(o *huma.Operation) {
 			o.Description = "Reads the whole file with the code of the stages, which takes seconds for a million rows. Token counts are those of the bundled model. If a job could not use the dataset, faults has the reasons."
 		}), s.previewDataset)

@@ -17,6 +17,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/events"
+	"github.com/tunemesh/tunemesh/controlplane/reader"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 	"github.com/tunemesh/tunemesh/controlplane/wording"
 	"github.com/tunemesh/tunemesh/ui"
@@ -82,8 +83,9 @@ type Config struct {
 	Prepared func() bool
 	// Audit records who does what. Without it, nothing is recorded.
 	Audit Audit
-	// Preview describes datasets. Without it, its route does not exist.
-	Preview Preview
+	// Reader reads people's files. Only tests leave it out: then small files are read in this process,
+	// and the routes that read datasets do not exist.
+	Reader *reader.Pool
 	// Wording words the advice of the assistant. Without it, the advice has the words of the rules.
 	Wording *wording.Writer
 	// DefaultModel is the base model of jobs that do not name one.
@@ -137,6 +139,9 @@ func (c Config) withDefaults() Config {
 	if c.MaxCallerStreams == 0 {
 		c.MaxCallerStreams = 100
 	}
+	if c.Reader == nil {
+		c.Reader = reader.Unprotected(nil)
+	}
 	if c.Registry == nil {
 		c.Registry = prometheus.NewRegistry()
 	}
@@ -175,7 +180,6 @@ type Server struct {
 	quotas     auth.Quotas
 	warned     occasionally
 	shapes     shapeCache
-	previews   chan struct{} // one element while a preview runs
 	ui         *ui.UI
 	running    *progress
 	feed       *feed
@@ -215,7 +219,6 @@ func New(c Config) (*Server, error) {
 	}
 	s.closing, s.close = context.WithCancel(context.Background())
 	s.streams = make(chan struct{}, s.MaxStreams)
-	s.previews = make(chan struct{}, 1)
 	if s.metrics, err = newMetrics(s.Registry, s.Version, s.seriesExpired); err != nil {
 		return nil, err
 	}
