@@ -2,7 +2,7 @@
 // ROCm, MPS or the CPU.
 //
 // The Python part (folder python, embedded) computes and saves. It receives its requests over
-// a local socket. As for every engine, trainer/stage/training decides what to train on and
+// a pipe. As for every engine, trainer/stage/training decides what to train on and
 // when. Package install creates the Python environment. This package does not place jobs and
 // downloads nothing.
 package peft

@@ -8,7 +8,7 @@ import (
 )
 
 // ownGroup starts the engine in its own process group, away from signals to the stage's group.
-// The stage decides when the engine stops; torchrun would stop its workers at once.
+// The stage decides when the engine stops.
 func ownGroup() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 
 func killGroup(p *os.Process) { _ = syscall.Kill(-p.Pid, syscall.SIGKILL) }

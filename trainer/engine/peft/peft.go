@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 
 	"github.com/tunemesh/tunemesh/contract"
 	"github.com/tunemesh/tunemesh/trainer/engine"
@@ -61,12 +60,7 @@ func (p *peft) open(ctx context.Context, env contract.EngineManifest) error {
 	if err := p.writeInitial(&request); err != nil {
 		return err
 	}
-	workers := max(1, p.spec.Training.Workers)
-	var vars []string
-	if workers > 1 && request.Threads > 0 {
-		vars = append(vars, "OMP_NUM_THREADS="+strconv.Itoa(request.Threads)) // torchrun's default is 1
-	}
-	if p.proc, err = start(ctx, env.Python, p.dir, workers, vars, p.spec.Emit); err != nil {
+	if p.proc, err = start(ctx, env.Python, p.dir, max(1, p.spec.Training.Workers), request.Threads, p.spec.Emit); err != nil {
 		return err
 	}
 	var r openReply

@@ -3,20 +3,14 @@ package peft
 import (
 	"bufio"
 	"context"
-	"crypto/rand"
-	"crypto/subtle"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/tunemesh/tunemesh/contract"
@@ -28,118 +22,133 @@ const (
 	startTimeout = 5 * time.Minute
 	// closeGrace is how long the engine may take to exit.
 	closeGrace = 5 * time.Second
+	// failGrace is how long the other workers may go on after one has exited. They may be finishing
+	// a checkpoint, or waiting for that worker forever.
+	failGrace = 30 * time.Second
+	// readyLine comes before the first answer, as READY in protocol.py.
+	readyLine = "tunemesh_peft is ready"
 )
 
-// process is the engine's process and the Go end of its socket.
+// process is the engine's worker processes. Each gets every request on its standard input, and the
+// first one answers on its standard output. Unlike a port, no other process can connect to these.
 type process struct {
-	cmd     *exec.Cmd
-	conn    net.Conn
-	answers chan reply // to requests
-	saves   chan reply // the ends of saves, one at a time
-	lost    error      // why no more replies come; valid once both channels are closed
-	failure string     // the file in which a worker says why it failed
-	log     *logLines
-	done    chan struct{} // closed when the process has exited
-	err     error         // of the exit; valid after done
+	workers  []*exec.Cmd
+	requests []io.Writer // one for each worker
+	output   *os.File
+	answers  chan reply // to requests
+	saves    chan reply // the ends of saves, one at a time
+	lost     error      // why no more replies come; valid once both channels are closed
+	failure  string     // the file in which a worker says why it failed
+	log      *logLines
+	done     chan struct{} // closed when a worker has exited
+	err      error         // of that exit; valid after done
+	gone     chan struct{} // closed when all workers have exited
 }
 
-// start runs the Python package in dir and waits for it to connect.
-func start(ctx context.Context, python, dir string, workers int, env []string, emit *contract.Emitter) (*process, error) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+// start runs the Python package in dir, once for each worker, and waits until it is ready.
+func start(ctx context.Context, python, dir string, workers, threads int, emit *contract.Emitter) (*process, error) {
+	envs, err := workerEnvs(dir, workers, threads)
 	if err != nil {
 		return nil, fmt.Errorf("engine peft: %w", err)
 	}
-	defer listener.Close()
-	secret := make([]byte, 16)
-	if _, err := rand.Read(secret); err != nil {
+	output, answers, err := os.Pipe()
+	if err != nil {
 		return nil, fmt.Errorf("engine peft: %w", err)
 	}
-	token := hex.EncodeToString(secret)
-	args := []string{"-m", "tunemesh_peft"}
-	if workers > 1 {
-		args = []string{"-m", "torch.distributed.run", "--standalone", "--nproc-per-node", strconv.Itoa(workers), "-m", "tunemesh_peft"}
-	}
 	p := &process{
-		cmd: exec.Command(python, args...), log: &logLines{emit: emit}, done: make(chan struct{}),
+		output: output, log: &logLines{emit: emit}, done: make(chan struct{}), gone: make(chan struct{}),
 		answers: make(chan reply, 1), saves: make(chan reply, 1), failure: filepath.Join(dir, "failure.json"),
 	}
-	p.cmd.Env = append(append(os.Environ(), env...),
-		"PYTHONPATH="+searchPath(dir), "PYTHONUNBUFFERED=1", "PYTHONDONTWRITEBYTECODE=1",
-		"TUNEMESH_PEFT_ADDRESS="+listener.Addr().String(), "TUNEMESH_PEFT_TOKEN="+token, "TUNEMESH_PEFT_FAILURE="+p.failure)
-	p.cmd.Stdout, p.cmd.Stderr = p.log, p.log
-	p.cmd.SysProcAttr = ownGroup()
-	p.cmd.WaitDelay = time.Second
-	if err := p.cmd.Start(); err != nil {
-		return nil, fmt.Errorf("engine peft: start %s: %w", python, err)
+	for _, env := range envs {
+		if err = p.add(python, env, answers); err != nil {
+			break
+		}
 	}
-	go func() {
-		p.err = p.cmd.Wait()
-		p.log.flush()
-		close(p.done)
-	}()
-	if err := p.accept(ctx, listener, token); err != nil {
+	_ = answers.Close() // the first worker has its own copy
+	ready := make(chan struct{})
+	go p.watch()
+	go p.read(ready)
+	if err == nil {
+		err = p.await(ctx, ready)
+	}
+	if err != nil {
 		p.kill()
 		return nil, err
 	}
 	return p, nil
 }
 
-// searchPath puts a folder in front of the folders in which Python already looks for packages.
-func searchPath(dir string) string {
-	if others := os.Getenv("PYTHONPATH"); others != "" {
-		return dir + string(os.PathListSeparator) + others
+// add starts the next worker.
+func (p *process) add(python string, env []string, answers *os.File) error {
+	cmd := exec.Command(python, "-m", "tunemesh_peft")
+	cmd.Env = append(env, "TUNEMESH_PEFT_FAILURE="+p.failure)
+	cmd.Stdout, cmd.Stderr = p.log, p.log
+	if len(p.workers) == 0 {
+		cmd.Stdout = answers
 	}
-	return dir
+	cmd.SysProcAttr = ownGroup()
+	cmd.WaitDelay = time.Second
+	requests, err := cmd.StdinPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		return fmt.Errorf("engine peft: start %s: %w", python, err)
+	}
+	p.workers, p.requests = append(p.workers, cmd), append(p.requests, requests)
+	return nil
 }
 
-// accept waits for a connection with the right token.
-func (p *process) accept(ctx context.Context, listener net.Listener, token string) error {
-	type accepted struct {
-		conn   net.Conn
-		reader *bufio.Reader
+// watch waits for the workers to exit. None can work without the others.
+func (p *process) watch() {
+	defer close(p.gone)
+	exits := make(chan error)
+	for _, w := range p.workers {
+		go func() { exits <- w.Wait() }()
 	}
-	got := make(chan accepted, 1)
-	var wait sync.WaitGroup
-	wait.Go(func() {
-		for {
-			conn, err := listener.Accept()
-			if err != nil {
-				return // the listener is closed
-			}
-			r := bufio.NewReader(conn)
-			_ = conn.SetReadDeadline(time.Now().Add(10 * time.Second))
-			line, err := r.ReadString('\n')
-			if err != nil || subtle.ConstantTimeCompare([]byte(strings.TrimSpace(line)), []byte(token)) != 1 {
-				_ = conn.Close()
-				continue
-			}
-			_ = conn.SetReadDeadline(time.Time{})
-			got <- accepted{conn, r}
-			return
+	for i := range p.workers {
+		err := <-exits
+		p.log.flush()
+		if i == 0 {
+			p.err = err
+			close(p.done)
+			defer time.AfterFunc(failGrace, p.killWorkers).Stop()
 		}
-	})
-	defer wait.Wait()
-	defer listener.Close()
-	timeout := time.NewTimer(startTimeout)
-	defer timeout.Stop()
+	}
+}
+
+// await waits until the workers have started and found each other.
+func (p *process) await(ctx context.Context, ready <-chan struct{}) error {
 	select {
-	case a := <-got:
-		p.conn = a.conn
-		go p.read(a.reader) // until the connection is closed
+	case <-ready:
 		return nil
 	case <-p.done:
 		return p.exited()
-	case <-timeout.C:
-		return &contract.Error{Class: contract.ClassTransient, Code: "ENGINE_START", Message: fmt.Sprintf("the engine peft did not start within %v%s", startTimeout, p.log.tail())}
+	case <-time.After(startTimeout):
+		message := fmt.Sprintf("the engine peft did not start within %v%s", startTimeout, p.log.tail())
+		return &contract.Error{Class: contract.ClassTransient, Code: "ENGINE_START", Message: message}
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-// read hands the replies to those who wait for them.
-func (p *process) read(r *bufio.Reader) {
+// read hands the replies to those who wait for them, until the output is closed.
+func (p *process) read(ready chan<- struct{}) {
 	defer close(p.answers)
 	defer close(p.saves)
+	r := bufio.NewReader(p.output)
+	for { // Python's environment may print something before our package runs
+		line, err := r.ReadString('\n')
+		if strings.TrimSpace(line) == readyLine {
+			break
+		}
+		_, _ = io.WriteString(p.log, line)
+		if err != nil {
+			p.lost = err
+			return
+		}
+	}
+	close(ready)
 	for {
 		line, err := r.ReadBytes('\n')
 		var got reply
@@ -176,8 +185,11 @@ func (p *process) call(request, out any) error {
 	if err != nil {
 		return fmt.Errorf("engine peft: %w", err)
 	}
-	if _, err := p.conn.Write(append(data, '\n')); err != nil {
-		return p.disconnected(err)
+	data = append(data, '\n')
+	for _, w := range p.requests {
+		if _, err := w.Write(data); err != nil {
+			return p.disconnected(err)
+		}
 	}
 	r, ok := <-p.answers
 	if !ok {
@@ -195,7 +207,7 @@ func (p *process) call(request, out any) error {
 	return nil
 }
 
-// disconnected explains a broken connection. Usually the process has exited, which says more.
+// disconnected explains a broken pipe. Usually a worker has exited, which says more.
 func (p *process) disconnected(cause error) error {
 	select {
 	case <-p.done:
@@ -222,88 +234,28 @@ func (p *process) exited() error {
 
 // close asks the engine to exit and kills it if it does not.
 func (p *process) close() error {
-	_ = p.conn.SetDeadline(time.Now().Add(closeGrace))
+	defer p.kill()
+	late := time.AfterFunc(closeGrace, p.killWorkers)
 	err := p.call(dirRequest{Op: "close"}, nil)
-	_ = p.conn.Close()
+	late.Stop()
 	select {
-	case <-p.done:
+	case <-p.gone:
 	case <-time.After(closeGrace):
 	}
-	p.kill()
 	return err
 }
 
-// kill kills the process and its children, and waits for it to exit.
+// kill kills the workers and their children, and waits for them to exit.
 func (p *process) kill() {
-	if p.conn != nil {
-		_ = p.conn.Close()
-		for range p.answers { // until read has ended
-		}
-	}
-	killGroup(p.cmd.Process)
-	<-p.done
-}
-
-// logLines logs the output of the Python process line by line and keeps the last lines.
-type logLines struct {
-	mu      sync.Mutex
-	emit    *contract.Emitter
-	partial []byte // a line without its end
-	last    []string
-	logged  int
-}
-
-const (
-	tailLines   = 12  // in an error message
-	maxLogLines = 500 // protects the job's log from a flood
-)
-
-// Write implements io.Writer.
-func (l *logLines) Write(data []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.partial = append(l.partial, data...)
-	for {
-		line, rest, found := strings.Cut(string(l.partial), "\n")
-		if !found {
-			return len(data), nil
-		}
-		l.partial = []byte(rest)
-		l.line(line)
+	p.killWorkers()
+	<-p.gone
+	_ = p.output.Close()
+	for range p.answers { // until read has ended
 	}
 }
 
-func (l *logLines) flush() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.line(string(l.partial))
-	l.partial = nil
-}
-
-func (l *logLines) line(text string) {
-	if i := strings.LastIndexByte(strings.TrimRight(text, "\r"), '\r'); i >= 0 {
-		text = text[i+1:] // the last state of a progress bar
-	}
-	text = strings.TrimSpace(text)
-	if text == "" {
-		return
-	}
-	text = text[:min(len(text), 2000)]
-	l.last = append(l.last, text)
-	l.last = l.last[max(0, len(l.last)-tailLines):]
-	if l.logged++; l.logged <= maxLogLines && l.emit != nil {
-		l.emit.Info(text, map[string]any{"engine": "peft"})
+func (p *process) killWorkers() {
+	for _, w := range p.workers {
+		killGroup(w.Process)
 	}
 }
-
-// tail returns the last lines, to append to an error message.
-func (l *logLines) tail() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.last) == 0 {
-		return ""
-	}
-	return "; last output: " + strings.Join(l.last, " | ")
-}
-
-var _ io.Writer = (*logLines)(nil)

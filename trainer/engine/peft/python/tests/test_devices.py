@@ -99,9 +99,9 @@ class Communication(unittest.TestCase):
             with gpu(cuda=cuda):
                 self.assertEqual(workers.backend(), want)
 
-    def test_without_torchrun_there_is_one_worker(self) -> None:
+    def test_without_a_store_there_is_one_worker(self) -> None:
         with mock.patch.dict(os.environ):
-            os.environ.pop("TORCHELASTIC_RUN_ID", None)
+            os.environ.pop("TUNEMESH_PEFT_STORE", None)
             w = workers.Workers.join()
         self.assertEqual((w.rank, w.count, w.is_first, w.total(2.5)), (0, 1, True, [2.5]))
 

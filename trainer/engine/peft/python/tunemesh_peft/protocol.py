@@ -1,7 +1,8 @@
-"""The protocol between the training stage and the engine: JSON lines over a local socket.
+"""The protocol between the training stage and the engine: JSON lines on standard input and output.
 
 A request is {"op": NAME, ...}, its answer {"ok": {...}} or {"error": {...}}.
-The stage waits for each answer before it sends the next request.
+The stage waits for each answer before it sends the next request. It sends each request to all
+workers, and only the first one answers.
 
     open     what to load (Open below)           -> a description (Model.describe)
     step     one update (a list of batches)      -> loss_sum, targets, norm, skipped
@@ -35,14 +36,14 @@ from __future__ import annotations
 import json
 import os
 import queue
-import socket
 import threading
 from dataclasses import dataclass, field, fields
-from typing import Any
+from typing import Any, BinaryIO
 
-# The address to connect to, HOST:PORT, and the token to send first.
-ENV_ADDRESS = "TUNEMESH_PEFT_ADDRESS"
-ENV_TOKEN = "TUNEMESH_PEFT_TOKEN"
+# The line before the first answer.
+READY = b"tunemesh_peft is ready"
+# The file through which several workers find each other. It is empty if there is only one.
+ENV_STORE = "TUNEMESH_PEFT_STORE"
 # The file in which the first worker that fails says why. The others then fail too, for want of it.
 ENV_FAILURE = "TUNEMESH_PEFT_FAILURE"
 
@@ -104,36 +105,36 @@ class EngineError(Exception):
 
 @dataclass
 class Link:
-    """The first worker's end of the socket."""
+    """A worker's ends of the pipes to the stage."""
 
-    sock: socket.socket
+    source: BinaryIO
+    sink: BinaryIO
+    answers: bool = False
     requests: queue.Queue[Request] = field(default_factory=queue.Queue)
     sending: threading.Lock = field(default_factory=threading.Lock)
 
     @staticmethod
-    def connect() -> Link:
-        """Connects to the stage and sends the token."""
-        host, _, port = os.environ[ENV_ADDRESS].rpartition(":")
-        sock = socket.create_connection((host, int(port)), timeout=60)
-        sock.settimeout(None)
-        sock.sendall(os.environ[ENV_TOKEN].encode() + b"\n")
-        link = Link(sock)
+    def open() -> Link:
+        """Takes over standard input and output. From now on, what is printed goes to standard error."""
+        link = Link(os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "wb"))
+        with open(os.devnull, "rb") as nothing:
+            os.dup2(nothing.fileno(), 0)
+        os.dup2(2, 1)
         threading.Thread(target=link._read, daemon=True).start()
         return link
+
+    def start(self, answers: bool) -> None:
+        """Tells the stage that the engine is ready, if this is the worker that answers."""
+        self.answers = answers
+        self._send(b"\n" + READY)
 
     def _read(self) -> None:
         """Reads in its own thread, so that the engine exits at once if the stage dies during a
         step. Otherwise it would hold the memory that the next attempt needs."""
-        closing = False
-        with self.sock.makefile("rb") as lines:
-            try:
-                for line in lines:
-                    request = json.loads(line)
-                    closing = request["op"] == "close"
-                    self.requests.put(request)
-            except OSError:
-                pass
-        if not closing:
+        try:
+            for line in self.source:
+                self.requests.put(json.loads(line))
+        finally:
             os._exit(3)
 
     def receive(self) -> Request:
@@ -143,9 +144,13 @@ class Link:
     def answer(self, document: dict[str, Any]) -> None:
         """Sends the answer to the last request, or tells the end of a save."""
         # The module json would write NaN and Infinity, which are not valid JSON.
-        line = json.dumps(_finite(document)).encode() + b"\n"
-        with self.sending:
-            self.sock.sendall(line)
+        self._send(json.dumps(_finite(document)).encode())
+
+    def _send(self, line: bytes) -> None:
+        if self.answers:
+            with self.sending:
+                self.sink.write(line + b"\n")
+                self.sink.flush()
 
 
 def _finite(value: Any) -> Any:

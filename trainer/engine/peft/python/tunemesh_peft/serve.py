@@ -16,17 +16,15 @@ from .trainer import Trainer
 from .workers import Workers
 
 
-def run(link: Link | None, workers: Workers) -> int:
-    """Answers requests until the stage closes. Returns the exit code. Only the first worker
-    has a link to the stage."""
+def run(link: Link, workers: Workers) -> int:
+    """Answers requests until the stage closes. Returns the exit code."""
     model: Model | None = None
-    writer = Writer(lambda e: link.answer({"saved": {"error": _failure(e)} if e else {}}) if link else None)
+    writer = Writer(lambda e: link.answer({"saved": {"error": _failure(e)} if e else {}}))
     while True:
-        request = workers.broadcast(link.receive() if link else None)
+        request = link.receive()
         if request["op"] == "close":
             writer.wait()
-            if link:
-                link.answer({"ok": {}})
+            link.answer({"ok": {}})
             return 0
         try:
             if request["op"] == "open":
@@ -38,14 +36,12 @@ def run(link: Link | None, workers: Workers) -> int:
                 result = _handle(model, request, writer)
         except Exception as e:
             failure = workers.first_failure(_failure(e))
-            if link:
-                link.answer({"error": failure})
+            link.answer({"error": failure})
             if workers.count > 1:
                 writer.wait()
-                raise  # torchrun then stops all workers
+                raise  # the stage then stops all workers
             continue
-        if link:
-            link.answer({"ok": result})
+        link.answer({"ok": result})
 
 
 def _handle(m: Model, request: Request, writer: Writer) -> dict[str, Any]:

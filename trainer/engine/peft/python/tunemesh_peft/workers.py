@@ -1,4 +1,6 @@
-"""Communication between the workers. Without torchrun there is only one."""
+"""Communication between the workers. The stage starts them: see workers.go.
+
+Only tensors pass between them. PyTorch's functions for objects would let the sender run code."""
 
 from __future__ import annotations
 
@@ -14,7 +16,8 @@ import torch
 import torch.distributed as dist
 from torch.distributed.device_mesh import DeviceMesh, init_device_mesh
 
-from .protocol import ENV_FAILURE
+from . import ports
+from .protocol import ENV_FAILURE, ENV_STORE
 
 
 def backend() -> str:
@@ -30,35 +33,32 @@ class Workers:
     rank: int = 0
     count: int = 1
     local_rank: int = 0
-    control: Any = None  # a gloo process group for requests and sums
+    control: Any = None  # a gloo process group for sums and for waiting
 
     @staticmethod
     def join() -> Workers:
-        """Joins the other workers if torchrun has started this process."""
-        if "TORCHELASTIC_RUN_ID" not in os.environ:
+        """Joins the other workers, if there are any. Afterwards no port of gloo is open."""
+        if not os.environ.get(ENV_STORE):
             return Workers()
-        # The stage may take any time between two requests.
-        idle = datetime.timedelta(days=7)
-        dist.init_process_group(backend(), timeout=datetime.timedelta(minutes=30))
-        return Workers(
-            rank=dist.get_rank(),
-            count=dist.get_world_size(),
-            local_rank=int(os.environ.get("LOCAL_RANK", "0")),
-            control=dist.new_group(backend="gloo", timeout=idle),
-        )
+        rank, count = int(os.environ["RANK"]), int(os.environ["WORLD_SIZE"])
+        # PyTorch's default store is a server that obeys everybody. This file is in a private folder.
+        store, patience = dist.FileStore(os.environ[ENV_STORE], count), datetime.timedelta(minutes=30)
+        dist.init_process_group(backend(), store=store, rank=rank, world_size=count, timeout=patience)
+        # A worker may take any time for what it does alone, such as loading the model.
+        control = dist.new_group(backend="gloo", timeout=datetime.timedelta(days=7))
+        # gloo takes the first connection that claims to be a worker's. If a stranger was faster, the
+        # real worker hears nothing on its own connection. So nobody goes on until all have heard all.
+        for group in (None, control):
+            dist.all_to_all_single(torch.zeros(count), torch.zeros(count), group=group)
+        ports.close_all()
+        store.set(f"joined/{rank}", "")
+        store.wait([f"joined/{other}" for other in range(count)], patience)
+        return Workers(rank=rank, count=count, local_rank=rank, control=control)
 
     @property
     def is_first(self) -> bool:
-        """Whether this is the worker that talks to the stage and writes files."""
+        """Whether this is the worker that answers the stage and writes files."""
         return self.rank == 0
-
-    def broadcast(self, request: Any) -> Any:
-        """Returns the first worker's request on every worker."""
-        if self.count == 1:
-            return request
-        box = [request]
-        dist.broadcast_object_list(box, src=0, group=self.control)
-        return box[0]
 
     def total(self, *values: float) -> list[float]:
         """Returns the sums of the values over all workers, in double precision."""
@@ -109,8 +109,3 @@ class Workers:
             os.link(draft, path)  # complete from the start, and only one worker can do it
         with open(path if os.path.exists(path) else draft) as f:
             return json.load(f)
-
-    def leave(self) -> None:
-        """Leaves the process group, if there is one."""
-        if self.count > 1 and dist.is_initialized():
-            dist.destroy_process_group()
