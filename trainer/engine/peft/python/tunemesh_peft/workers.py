@@ -43,7 +43,14 @@ class Workers:
         rank, count = int(os.environ["RANK"]), int(os.environ["WORLD_SIZE"])
         # PyTorch's default store is a server that obeys everybody. This file is in a private folder.
         store, patience = dist.FileStore(os.environ[ENV_STORE], count), datetime.timedelta(minutes=30)
-        dist.init_process_group(backend(), store=store, rank=rank, world_size=count, timeout=patience)
+
+        def meet(point: str) -> None:
+            store.set(f"{point}/{rank}", "")
+            store.wait([f"{point}/{other}" for other in range(count)], patience)
+
+        kinds = backend()
+        meet("started")  # otherwise a port would be open while the slowest worker imports torch
+        dist.init_process_group(kinds, store=store, rank=rank, world_size=count, timeout=patience)
         # A worker may take any time for what it does alone, such as loading the model.
         control = dist.new_group(backend="gloo", timeout=datetime.timedelta(days=7))
         # gloo takes the first connection that claims to be a worker's. If a stranger was faster, the
@@ -51,8 +58,7 @@ class Workers:
         for group in (None, control):
             dist.all_to_all_single(torch.zeros(count), torch.zeros(count), group=group)
         ports.close_all()
-        store.set(f"joined/{rank}", "")
-        store.wait([f"joined/{other}" for other in range(count)], patience)
+        meet("joined")
         return Workers(rank=rank, count=count, local_rank=rank, control=control)
 
     @property
