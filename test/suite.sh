@@ -56,6 +56,9 @@ security) #     every route against everybody; a rogue node, stage and web page;
     APageOfAnotherSite OnlyTheServersOwnNames ABrowserSignsIn ViewersGetNoLinks JobConfigsShowNoSecrets \
     WorkspacesCannotSee ASessionStaysInItsWorkspace ForgedAccessTokens ATokenNeverExceeds GuessingIsSlowed AnAddressGivesNobody \
     EachUserHasItsOwn JobSubmissionsAndAI WrongTokens OneCaller ADeeplyNested TheAuditLog
+  attack ./test/peft NoBuiltInStageObeys TheEngineLeavesNoPort AStrangerInAWorkers TheEngineNeverUnpickles
+  attack ./trainer/inference EveryCallNeedsTheKey
+  attack ./cmd/tunemesh AServedModelAnswersOnly
   attack ./controlplane/dispatch AStageOnASilentNode
   attack ./controlplane/state TheAuditLog EveryManipulation ARestoreContinues
   attack ./controlplane/audit ManyRefused
