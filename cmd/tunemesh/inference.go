@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -26,7 +27,7 @@ func newInference() *cobra.Command {
 serve a model in the mesh, add a stage of kind inference to a pipeline, as in
 examples/inference.json.`,
 	}
-	cmd.AddCommand(newInferenceServe(), newInferenceShow(), newInferenceGenerate())
+	cmd.AddCommand(newInferenceServe(), newInferenceShow(), newInferenceGenerate(), newInferenceKey())
 	return cmd
 }
 
@@ -34,6 +35,7 @@ examples/inference.json.`,
 type serveFlags struct {
 	files                           tuned.Files
 	addr, name, template, precision string
+	keyFile                         string
 	limits                          inference.Limits
 	finder                          *cli.ModelFinder
 }
@@ -46,7 +48,10 @@ func newInferenceServe() *cobra.Command {
 		Long: `Load a model and serve it over gRPC until Ctrl-C. Running requests then have five
 seconds to finish. The tuned model of a job and base models of the mesh are
 downloaded once and verified. Instead of an argument, the flags --model, --adapter
-and --full can name folders.`,
+and --full can name folders.
+
+Clients must send a key. Without --key-file, the service makes a new one and saves
+it where your own "inference generate" and "inference show" find it.`,
 		Example: `  tunemesh inference serve job_01JDCK3V5W8M2N4P6Q7R8S9T0V
   tunemesh inference serve smollm2 --precision q8 --addr 127.0.0.1:8002
   tunemesh inference serve --model ./SmolLM2-135M-Instruct --adapter ./artifacts/adapter`,
@@ -62,6 +67,7 @@ and --full can name folders.`,
 	f.StringVar(&s.template, "template", "", "chat template: auto or a built-in template (default: the model's own)")
 	f.StringVar(&s.precision, "precision", "auto", "precision of the weights: auto, stored, f32, bf16 or q8 (8 bits, faster but less exact); auto keeps the stored precision if it fits into memory")
 	f.StringVar(&s.addr, "addr", "127.0.0.1:8001", "`ADDRESS` on which to serve gRPC")
+	f.StringVar(&s.keyFile, "key-file", "", "`FILE` with the key that clients must send; it is created if it does not exist")
 	f.IntVar(&s.limits.Concurrent, "concurrent", 4, "maximum number of requests processed at the same time")
 	f.IntVar(&s.limits.Waiting, "waiting", 64, "maximum number of waiting requests; more are rejected")
 	return cmd
@@ -118,6 +124,15 @@ func (s *serveFlags) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	defer l.Close()
+	key, keyFile, err := serviceKey(s.keyFile, l.Addr().String())
+	if err != nil {
+		return err
+	}
+	try := l.Addr().String() + " --key-file " + keyFile
+	if s.keyFile == "" {
+		try = l.Addr().String()
+		defer os.Remove(keyFile)
+	}
 	precision, err := inference.ChoosePrecision(s.files, s.precision, s.limits.Concurrent, memory.FreeMemory())
 	if err != nil {
 		return usageError(err)
@@ -129,9 +144,10 @@ func (s *serveFlags) run(cmd *cobra.Command, args []string) error {
 	}
 	defer loaded.Close()
 	server := inference.NewServer(loaded, s.limits)
+	fmt.Fprintf(cmd.OutOrStdout(), "Clients need the key in %s\n", keyFile)
 	fmt.Fprintf(cmd.OutOrStdout(), "Serving %s at %s (loaded in %.1f s). Try: tunemesh inference generate --addr %s \"Hello\"\n",
-		s.name, l.Addr(), loaded.Took.Seconds(), l.Addr())
-	return server.Run(cmd.Context(), l)
+		s.name, l.Addr(), loaded.Took.Seconds(), try)
+	return server.Run(cmd.Context(), l, inference.KeySum(key))
 }
 
 // forAdapter replaces the hint for an adapter that does not match the base model. In a

@@ -21,9 +21,9 @@ import (
 
 // generateFlags holds the flags of `inference generate`.
 type generateFlags struct {
-	addr, system string
-	raw, json    bool
-	in           inferencepb.GenerateRequest
+	addr, keyFile, system string
+	raw, json             bool
+	in                    inferencepb.GenerateRequest
 }
 
 func newInferenceGenerate() *cobra.Command {
@@ -54,7 +54,7 @@ With --json: an object with the text, the finish reason, token counts and times.
 		},
 	}
 	f := cmd.Flags()
-	addrFlag(cmd, &a.addr)
+	serviceFlags(cmd, &a.addr, &a.keyFile)
 	f.StringVar(&a.system, "system", "", "system message")
 	f.BoolVar(&a.raw, "raw", false, "complete TEXT without using the chat template")
 	f.BoolVar(&a.json, "json", false, "print JSON after the answer is complete")
@@ -67,8 +67,9 @@ With --json: an object with the text, the finish reason, token counts and times.
 	return cmd
 }
 
-func addrFlag(cmd *cobra.Command, addr *string) {
+func serviceFlags(cmd *cobra.Command, addr, keyFile *string) {
 	cmd.Flags().StringVar(addr, "addr", "127.0.0.1:8001", "`ADDRESS` of the service")
+	cmd.Flags().StringVar(keyFile, "key-file", "", "`FILE` with the key of the service (default: that of your own service at this address)")
 }
 
 // check validates the request before it is sent, so that errors name the flags. In the
@@ -95,7 +96,7 @@ func (a *generateFlags) check() error {
 
 // generate prints the answer of a service as it arrives.
 func (a *generateFlags) generate(ctx context.Context, out, note io.Writer) error {
-	client, err := dialService(a.addr)
+	client, err := dialService(a.addr, a.keyFile)
 	if err != nil {
 		return err
 	}
@@ -127,11 +128,15 @@ func (a *generateFlags) generate(ctx context.Context, out, note io.Writer) error
 
 // dialService connects to a service. It rejects an invalid address immediately; host names
 // are resolved later.
-func dialService(addr string) (*inference.Client, error) {
+func dialService(addr, keyFile string) (*inference.Client, error) {
 	if _, port, err := net.SplitHostPort(addr); err != nil || port == "" {
 		return nil, cli.Invalid("write the address as HOST:PORT, such as 127.0.0.1:8001; `tunemesh inference serve` prints it", "invalid --addr %q", addr)
 	}
-	return inference.Dial(addr)
+	key, err := clientKey(keyFile, addr)
+	if err != nil {
+		return nil, err
+	}
+	return inference.Dial(addr, key)
 }
 
 // serviceError converts an error of an inference service to one for the user.
@@ -147,6 +152,8 @@ func serviceError(ctx context.Context, addr string, err error) error {
 		return cli.Unreachable("if the service is still loading a large model, try again later; otherwise "+start, "the program at %s does not respond like an inference service", addr)
 	case errors.Is(err, inference.ErrNoService):
 		return cli.Unreachable(start, "the program at %s is not an inference service", addr)
+	case errors.Is(err, inference.ErrWrongKey):
+		return cli.Refused("name the file with its key: --key-file FILE", "the service at %s refused the request: the key is missing or wrong", addr)
 	case errors.Is(err, inference.ErrStopped):
 		return cli.Unreachable("try again after it has restarted, or use another replica", "the service at %s is shutting down", addr)
 	case errors.Is(err, inference.ErrBroken):

@@ -40,7 +40,7 @@ type shownAdapter struct {
 }
 
 func newInferenceShow() *cobra.Command {
-	var addr string
+	var addr, keyFile string
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "show",
@@ -52,7 +52,7 @@ With --json: the same as an object.`,
   tunemesh inference show --addr 127.0.0.1:8002 --json | jq .precision`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client, err := dialService(addr)
+			client, err := dialService(addr, keyFile)
 			if err != nil {
 				return err
 			}
@@ -71,7 +71,7 @@ With --json: the same as an object.`,
 			return nil
 		},
 	}
-	addrFlag(cmd, &addr)
+	serviceFlags(cmd, &addr, &keyFile)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }

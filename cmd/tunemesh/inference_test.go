@@ -47,6 +47,7 @@ func miniFolder(t *testing.T) string {
 
 // `inference serve` reports usage errors with a hint before it loads a model.
 func TestUsageErrorsOfInferenceServeAreExplained(t *testing.T) {
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	mini, empty := miniFolder(t), t.TempDir()
 	fit := filepath.Join(t.TempDir(), "tuned", "adapter")
 	if err := adapter.Save(fit, adapter.NewConfig("another-model", 2, 4, 0, false, []string{"q_proj"}), []adapter.Tensor{
@@ -112,8 +113,9 @@ func TestUsageErrorsOfInferenceServeAreExplained(t *testing.T) {
 }
 
 // served serves the bundled model until the test ends, and then stops it like Ctrl-C.
-func served(t *testing.T) (addr string) {
+func served(t *testing.T, more ...string) (addr string) {
 	t.Helper()
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	var out lineBuffer
 	root := newRoot()
 	root.SetOut(&out)
@@ -121,7 +123,7 @@ func served(t *testing.T) (addr string) {
 	ctx, interrupt := context.WithCancel(context.Background())
 	ended := make(chan int, 1)
 	go func() {
-		ended <- cli.Run(ctx, root, []string{"inference", "serve", "--model", miniFolder(t), "--addr", "127.0.0.1:0"}, &out)
+		ended <- cli.Run(ctx, root, append([]string{"inference", "serve", "--model", miniFolder(t), "--addr", "127.0.0.1:0"}, more...), &out)
 	}()
 	t.Cleanup(func() {
 		interrupt()
@@ -286,4 +288,34 @@ func TestEveryCommandReportsUsageErrorsTheSameWay(t *testing.T) {
 		}
 	}
 	walk(newRoot())
+}
+
+// Only the user who started a service has its key, and that key goes to no other address.
+func TestAServedModelAnswersOnlyThoseWithItsKey(t *testing.T) {
+	file, other := filepath.Join(t.TempDir(), "key"), filepath.Join(t.TempDir(), "other")
+	first, again := line(t.Context(), "inference", "key", file), line(t.Context(), "inference", "key", file)
+	if r := line(t.Context(), "inference", "key", other); first.code != 0 || len(first.out) != 65 || first.out != again.out || r.out == first.out {
+		t.Fatalf("one file has the sums %+v and %+v, and another one %+v", first, again, r)
+	}
+	shared, own := served(t, "--key-file", file), served(t)
+	_, port, _ := net.SplitHostPort(own)
+	if key, err := clientKey("", "elsewhere.example:"+port); key != "" || err != nil {
+		t.Errorf("another machine would get the key %q, %v", key, err)
+	}
+	want := func(code int, args ...string) {
+		t.Helper()
+		for _, verb := range [][]string{{"inference", "show"}, {"inference", "generate", "--max-tokens", "1", "hello"}} {
+			if r := line(t.Context(), append(verb, args...)...); r.code != code || code != 0 && !strings.Contains(r.err, "--key-file") {
+				t.Errorf("%v %v: exit code %d, want %d: %s", verb, args, r.code, code, r.err)
+			}
+		}
+	}
+	want(0, "--addr", own)
+	want(0, "--addr", "localhost:"+port)
+	want(0, "--addr", shared, "--key-file", file)
+	want(cli.ExitRefused, "--addr", shared)
+	want(cli.ExitRefused, "--addr", own, "--key-file", file)
+	want(cli.ExitUsage, "--addr", shared, "--key-file", file+"-missing")
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir()) // another user
+	want(cli.ExitRefused, "--addr", own)
 }

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/trainer/inference"
 )
 
 // documented runs the commands of a document in a folder like the repository's root. Only
@@ -42,7 +41,7 @@ func (d *documented) in(t *testing.T) *documented { return &documented{t, d.m, d
 
 func (d *documented) command(ctx context.Context, line string) *exec.Cmd {
 	// The binary under test may have another name.
-	line = strings.Replace(line, "bin/tunemesh", "bin/"+filepath.Base(binary(d.t)), 1)
+	line = strings.ReplaceAll(line, "bin/tunemesh", "bin/"+filepath.Base(binary(d.t)))
 	cmd := exec.CommandContext(ctx, "sh", "-c", "exec "+line)
 	cmd.Dir = d.work
 	cmd.Env = append(os.Environ(), d.m.mark, "XDG_CONFIG_HOME="+filepath.Join(d.m.dir, "config"), "XDG_CACHE_HOME="+filepath.Join(d.m.dir, "cache")) // dev has logged this user in
@@ -188,12 +187,16 @@ func TestTheCommandsOfTheInferenceGuideWork(t *testing.T) {
 			}
 		}
 		for _, addr := range []string{mesh, folders} {
-			c, err := inference.Dial(addr)
-			if err != nil {
-				t.Fatal(err)
+			var info struct {
+				Tuned       bool
+				Precision   string
+				WeightBytes int64 `json:"weight_bytes"`
+				Adapter     struct {
+					BaseModel string `json:"base_model"`
+				}
 			}
-			defer c.Close()
-			if info, err := c.Model(t.Context()); err != nil || !info.GetTuned() || info.GetAdapter().GetBaseModel() != "tunemesh-mini" || info.GetPrecision() != "stored" || info.GetWeightBytes() == 0 {
+			err := json.Unmarshal([]byte(d.run("bin/tunemesh inference show --json --addr "+addr)), &info)
+			if err != nil || !info.Tuned || info.Adapter.BaseModel != "tunemesh-mini" || info.Precision != "stored" || info.WeightBytes == 0 {
 				t.Errorf("the service describes its model as %+v, %v", info, err)
 			}
 		}

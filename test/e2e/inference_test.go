@@ -14,6 +14,8 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/inference/inferencepb"
 )
 
+const replicaKey = "the-key-of-the-replicas"
+
 // addresses waits until a job's services have announced their addresses.
 func (m *mesh) addresses(id string, want int) []string {
 	m.t.Helper()
@@ -52,7 +54,7 @@ func (m *mesh) killOne(words string) {
 
 func write(t *testing.T, addr string, in *inferencepb.GenerateRequest) (string, *inferencepb.Finish) {
 	t.Helper()
-	c, err := inference.Dial(addr)
+	c, err := inference.Dial(addr, replicaKey)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +80,8 @@ func TestTwoReplicasOfAModelAreServed(t *testing.T) {
 		t.Fatal(err)
 	}
 	ds := m.upload("small.csv", []byte(smallCSV))
-	job := m.submit(api.JobSpec{DatasetID: ds.ID, Pipeline: &pipeline})
+	config := fmt.Appendf(nil, `{"inference":{"key_sha256":%q}}`, inference.KeySum(replicaKey))
+	job := m.submit(api.JobSpec{DatasetID: ds.ID, Pipeline: &pipeline, Config: config})
 	replicas := m.addresses(job.ID, 2)
 	if replicas[0] == replicas[1] {
 		t.Fatalf("both replicas are at %s", replicas[0])

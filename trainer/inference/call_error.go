@@ -15,6 +15,8 @@ var (
 	ErrNoAnswer = errors.New("no service answers")
 	// ErrNoService means that the program is another gRPC service.
 	ErrNoService = errors.New("this is not an inference service")
+	// ErrWrongKey means that the client has sent no key, or not that of the service.
+	ErrWrongKey = errors.New("the key is missing or wrong")
 	// ErrInvalid means that the service refused the request. It would refuse it again.
 	ErrInvalid = errors.New("invalid request")
 	// ErrBroken means that the connection closed during the answer.
@@ -53,6 +55,8 @@ func callError(ctx context.Context, err error, started bool) error {
 		e.Kind = ErrInvalid
 	case code == codes.ResourceExhausted:
 		e.Kind = ErrBusy
+	case code == codes.Unauthenticated:
+		return kind(ErrWrongKey)
 	case code == codes.Unimplemented:
 		return kind(ErrNoService)
 	case code == codes.Unavailable && s.Message() == ErrStopped.Error():

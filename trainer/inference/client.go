@@ -17,9 +17,9 @@ type Client struct {
 	api  inferencepb.InferenceClient
 }
 
-// Dial creates a client for HOST:PORT. It connects at the first call.
-func Dial(addr string) (*Client, error) {
-	conn, err := grpc.NewClient(addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
+// Dial creates a client for HOST:PORT that sends key with each call. It connects at the first call.
+func Dial(addr, key string) (*Client, error) {
+	conn, err := grpc.NewClient(addr, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithPerRPCCredentials(bearer(key)))
 	if err != nil {
 		return nil, fmt.Errorf("inference: %s: %w", addr, err)
 	}

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/health"
 	"google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/tunemesh/tunemesh/contract"
@@ -67,7 +68,7 @@ func TestInvalidRequestsAreRefused(t *testing.T) {
 			if strings.HasPrefix(name, "bytes") || name == "megabytes" {
 				return // gRPC itself refuses these
 			}
-			answer, err := bare.Generate(t.Context(), c.in)
+			answer, err := bare.Generate(metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+key), c.in)
 			if err == nil {
 				_, err = answer.Recv()
 			}

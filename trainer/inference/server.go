@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -34,30 +35,32 @@ type Server struct {
 	engine  *engine
 	grpc    *grpc.Server
 	health  *health.Server
+	keySum  string // see KeySum; set by Serve
 }
 
 // NewServer creates a server. The caller closes the model after Stop.
 func NewServer(l *Loaded, limits Limits) *Server {
-	s := &Server{model: l, control: template.ControlTokens(l.Tokenizer), engine: startEngine(l, limits, time.Now), health: health.NewServer(),
-		grpc: grpc.NewServer(grpc.MaxRecvMsgSize(maxRequest))}
+	s := &Server{model: l, control: template.ControlTokens(l.Tokenizer), engine: startEngine(l, limits, time.Now), health: health.NewServer()}
+	s.grpc = grpc.NewServer(grpc.MaxRecvMsgSize(maxRequest), grpc.InTapHandle(s.admit))
 	inferencepb.RegisterInferenceServer(s.grpc, s)
 	grpc_health_v1.RegisterHealthServer(s.grpc, s.health)
 	reflection.Register(s.grpc)
 	return s
 }
 
-// Serve accepts requests until Stop.
-func (s *Server) Serve(l net.Listener) error {
+// Serve accepts requests until Stop, from clients that send the key with this KeySum. Call it once.
+func (s *Server) Serve(l net.Listener, keySum string) error {
+	s.keySum = strings.ToLower(keySum)
 	if err := s.grpc.Serve(l); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
 		return fmt.Errorf("inference: serve: %w", err)
 	}
 	return nil
 }
 
-// Run accepts requests until ctx ends, then stops the server.
-func (s *Server) Run(ctx context.Context, l net.Listener) error {
+// Run is like Serve, but accepts requests until ctx ends, then stops the server.
+func (s *Server) Run(ctx context.Context, l net.Listener, keySum string) error {
 	served := make(chan error, 1)
-	go func() { served <- s.Serve(l) }()
+	go func() { served <- s.Serve(l, keySum) }()
 	select {
 	case err := <-served:
 		return err

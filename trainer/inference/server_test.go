@@ -21,6 +21,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
+const key = "the-key-of-these-tests"
+
 // load loads a model in a precision.
 func load(t *testing.T, f tuned.Files, precision string) *inference.Loaded {
 	t.Helper()
@@ -44,7 +46,7 @@ func listen(t *testing.T, l *inference.Loaded, limits inference.Limits) (addr st
 		t.Fatal(err)
 	}
 	served := make(chan error, 1)
-	go func() { served <- s.Serve(listener) }()
+	go func() { served <- s.Serve(listener, inference.KeySum(key)) }()
 	t.Cleanup(func() {
 		s.Stop()
 		if err := <-served; err != nil {
@@ -58,7 +60,7 @@ func listen(t *testing.T, l *inference.Loaded, limits inference.Limits) (addr st
 // dial returns a client, which is closed when the test ends.
 func dial(t *testing.T, addr string) *inference.Client {
 	t.Helper()
-	c, err := inference.Dial(addr)
+	c, err := inference.Dial(addr, key)
 	if err != nil {
 		t.Fatal(err)
 	}

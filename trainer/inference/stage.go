@@ -13,19 +13,9 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/tuned"
 )
 
-// OutputKey is the key of Summary in this stage's output.
-const OutputKey = "inference"
-
-// Summary is the stage's output.
-type Summary struct {
-	Address string `json:"address"`
-	Model   string `json:"model"`
-	Tuned   bool   `json:"tuned"`
-}
-
 // Stage serves the job's model until it is stopped, or until it is idle for too long. If an earlier
-// stage or another job has trained the model, it serves the tuned model. It answers over gRPC at an
-// address that an event has, and in OpenAI's shape to the agent.
+// stage or another job has trained the model, it serves the tuned model. It answers the agent in OpenAI's
+// shape. If the config names a key, it also answers over gRPC, at an address that an event has.
 func Stage(ctx context.Context, in contract.Input, emit *contract.Emitter) (contract.Result, error) {
 	config, err := contract.ParseConfig(in.Config, false)
 	if err != nil {
@@ -57,6 +47,9 @@ func Stage(ctx context.Context, in contract.Input, emit *contract.Emitter) (cont
 	}()
 	if err != nil {
 		return contract.Result{}, err
+	}
+	if config.Inference.KeySHA256 == "" {
+		return contract.Result{}, serveAll(ctx, in, config, models, nil, emit)
 	}
 	listener, err := net.Listen("tcp", config.Inference.Address)
 	if err != nil {
@@ -98,26 +91,33 @@ func loadAll(all []namedFiles, config contract.Config, reserved int64, emit *con
 	return models, nil
 }
 
+// serveAll serves the models to the agent, and the first one over gRPC unless listener is nil.
 func serveAll(ctx context.Context, in contract.Input, config contract.Config, models []*Loaded, listener net.Listener, emit *contract.Emitter) error {
 	var servers []*Server
 	for _, l := range models {
 		servers = append(servers, NewServer(l, Limits{Concurrent: config.Inference.Concurrent}))
 	}
-	summary := Summary{Address: Reachable(listener.Addr()), Model: models[0].Name, Tuned: models[0].Tuned}
-	emit.Info("serving at "+summary.Address, map[string]any{"address": summary.Address, "model": summary.Model, "tuned": summary.Tuned, "load_seconds": models[0].Took.Seconds()})
+	loaded := map[string]any{"model": models[0].Name, "tuned": models[0].Tuned, "load_seconds": models[0].Took.Seconds()}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	chat := make(chan error, 1)
-	go func() {
-		defer cancel()
-		chat <- serveChat(ctx, in.ScratchDir, time.Duration(config.Inference.IdleMinutes)*time.Minute, servers)
-	}()
-	err := servers[0].Run(ctx, listener)
-	cancel()
-	ended := <-chat
-	for _, s := range servers[1:] {
+	served := make(chan error, 1)
+	if listener == nil {
+		emit.Info("the model is loaded; it has no gRPC port, because inference.key_sha256 is not set", loaded)
+		served <- nil
+	} else {
+		address := Reachable(listener.Addr())
+		loaded["address"] = address
+		emit.Info("serving at "+address, loaded)
+		go func() {
+			defer cancel()
+			served <- servers[0].Serve(listener, config.Inference.KeySHA256)
+		}()
+	}
+	ended := serveChat(ctx, in.ScratchDir, time.Duration(config.Inference.IdleMinutes)*time.Minute, servers)
+	for _, s := range servers {
 		s.Stop()
 	}
+	err := <-served
 	if err == nil && ended == nil {
 		emit.Info(fmt.Sprintf("no request for %d minutes: the stage ends", config.Inference.IdleMinutes), nil)
 	}

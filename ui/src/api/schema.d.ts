@@ -3219,6 +3219,8 @@ export interface components {
                 idle_minutes?: number;
                 /** @description id of the job whose tuned model to serve; by default that of an earlier stage, or the base model */
                 job?: string;
+                /** @description SHA-256 of the key that gRPC clients must send, as tunemesh inference key prints it; without it, the stage opens no gRPC port */
+                key_sha256?: string;
                 /**
                  * @description auto, stored, f32, bf16 or q8 (8 bits: faster, slightly less accurate); auto keeps the stored precision if it fits into memory; default auto
                  * @enum {string}
