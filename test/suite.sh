@@ -61,9 +61,17 @@ security) #     every route against everybody; a rogue node, stage and web page;
   attack ./cmd/tunemesh AServedModelAnswersOnly
   attack ./controlplane/artifacts AnUploadIDCannot TheEmbeddedStoreRefuses AnUploadLinkCannot ALinkCannotStore
   attack ./controlplane/dispatch AStageOnASilentNode
+  attack ./controlplane/rest AStaleInvitation AStaleLink AStaleHolder AStaleApproval AStaleRequest AGuessingStranger \
+    NoTokenOutlives NoSessionOutlives ATokenLacks
+  attack ./controlplane/state WhatAChangeOfAnAccount AStaleLogin AStalePassword AStaleLink
+  attack ./controlplane/auth ForgedMarks CollectedMarks
+  attack ./cli TheCommandLineStaysAKnown
   attack ./controlplane/state TheAuditLog EveryManipulation ARestoreContinues
   attack ./controlplane/audit ManyRefused
   attack ./nodeagent AStageReachesNothing
+  attack ./nodeagent ASparseEventFile AFloodOfLines ACancelEndsTheWork HostileFiles AFIFOInThePlace AStageThatReachesALimit DetachedProcessesEnd
+  attack ./nodeagent/launcher NothingOutlives AStageCannotDodge AForkBomb
+  attack ./nodeagent/stagefile ASwappedFile
   TUNEMESH_E2E=1 attack ./test/e2e ACustomStageCannotRead
   ;;
 vulnerabilities) # govulncheck, pip-audit and npm audit; fails with "not checked" where a database cannot be reached
