@@ -2,10 +2,7 @@ package nodeagent
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -17,6 +14,7 @@ import (
 	"github.com/tunemesh/tunemesh/atomicfile"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
 	"github.com/tunemesh/tunemesh/nodeagent/spool"
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
 // phase is an attempt's progress. Each phase is on disk before the agent acts on it:
@@ -114,7 +112,7 @@ func (p paths) save(r record) error {
 
 func (p paths) load() (record, error) {
 	var r record
-	data, err := os.ReadFile(p.record())
+	data, err := stagefile.ReadFile(p.record())
 	if err == nil {
 		err = json.Unmarshal(data, &r)
 	}
@@ -171,19 +169,18 @@ const saveEvery = 100 * time.Millisecond
 // uploaded, the oldest are skipped.
 const keptCheckpoints = 8
 
-func loadShipped(path string) (*shipped, error) {
+// maxSkipped limits how many skipped checkpoints are remembered for deletion. Others stay until the
+// stage has succeeded.
+const maxSkipped = 1000
+
+// loadShipped never fails, because a stage that has tampered with the file must not keep the agent
+// from starting.
+func loadShipped(path string) *shipped {
 	s := &shipped{path: path, wake: make(chan struct{}, 1)}
-	data, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return s, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("nodeagent: %w", err)
-	}
-	if json.Unmarshal(data, &s.state) != nil {
+	if data, err := stagefile.ReadFile(path); err != nil || json.Unmarshal(data, &s.state) != nil {
 		s.state = shippedState{} // send everything again: the server drops duplicates
 	}
-	return s, nil
+	return s
 }
 
 func (s *shipped) position() spool.Position {
@@ -232,6 +229,7 @@ func (s *shipped) announce(name, needed string) {
 	s.state.Checkpoints = append(slices.DeleteFunc(s.state.Checkpoints, func(n string) bool { return n == name }), name)
 	if over := len(s.state.Checkpoints) - keptCheckpoints; over > 0 {
 		s.state.Skipped = append(s.state.Skipped, s.state.Checkpoints[:over]...)
+		s.state.Skipped = s.state.Skipped[max(0, len(s.state.Skipped)-maxSkipped):]
 		s.state.Checkpoints = s.state.Checkpoints[over:]
 	}
 	select {

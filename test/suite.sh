@@ -61,6 +61,9 @@ security) #     every route against everybody; a rogue node, stage and web page;
     QuotaCannotBeEvaded QuotaHoldsFor GossipShowsOnly ANodeCannotSendPrometheus
   attack ./connlimit TheGreediestLoses
   attack ./results AComparisonIsNotMuchLarger
+  attack ./test/peft NoBuiltInStageObeys TheEngineLeavesNoPort AStrangerInAWorkers TheEngineNeverUnpickles
+  attack ./trainer/inference EveryCallNeedsTheKey
+  attack ./cmd/tunemesh AServedModelAnswersOnly
   attack ./controlplane/artifacts AnUploadIDCannot TheEmbeddedStoreRefuses AnUploadLinkCannot ALinkCannotStore
   attack ./controlplane/dispatch AStageOnASilentNode
   attack ./controlplane/rest AStaleInvitation AStaleLink AStaleHolder AStaleApproval AStaleRequest AGuessingStranger \
@@ -68,9 +71,17 @@ security) #     every route against everybody; a rogue node, stage and web page;
   attack ./controlplane/state WhatAChangeOfAnAccount AStaleLogin AStalePassword AStaleLink
   attack ./controlplane/auth ForgedMarks CollectedMarks
   attack ./cli TheCommandLineStaysAKnown
+  attack ./controlplane/reader AReaderIsStopped AReaderGetsNoSecrets AReaderEndsWithItsServer ReadersOfOneWorkspace NobodyGetsAllPlaces AFullQueue
+  attack ./cmd/tunemesh HostileFiles
+  attack ./trainer/data/table ACostlyParquet
+  attack ./trainer/lm/tokenizer CostlyRules
+  attack ./test/rules AServerParsesNoFiles
   attack ./controlplane/state TheAuditLog EveryManipulation ARestoreContinues
   attack ./controlplane/audit ManyRefused
   attack ./nodeagent AStageReachesNothing
+  attack ./nodeagent ASparseEventFile AFloodOfLines ACancelEndsTheWork HostileFiles AFIFOInThePlace AStageThatReachesALimit DetachedProcessesEnd
+  attack ./nodeagent/launcher NothingOutlives AStageCannotDodge AForkBomb
+  attack ./nodeagent/stagefile ASwappedFile
   TUNEMESH_E2E=1 attack ./test/e2e ACustomStageCannotRead
   ;;
 vulnerabilities) # govulncheck, pip-audit and npm audit; fails with "not checked" where a database cannot be reached

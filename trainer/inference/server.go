@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -18,6 +19,7 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/inference/inferencepb"
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
 	"github.com/tunemesh/tunemesh/trainer/lm/template"
+	"github.com/tunemesh/tunemesh/trainer/lm/tokenizer"
 )
 
 const (
@@ -34,30 +36,32 @@ type Server struct {
 	engine  *engine
 	grpc    *grpc.Server
 	health  *health.Server
+	keySum  string // see KeySum; set by Serve
 }
 
 // NewServer creates a server. The caller closes the model after Stop.
 func NewServer(l *Loaded, limits Limits) *Server {
-	s := &Server{model: l, control: template.ControlTokens(l.Tokenizer), engine: startEngine(l, limits, time.Now), health: health.NewServer(),
-		grpc: grpc.NewServer(grpc.MaxRecvMsgSize(maxRequest))}
+	s := &Server{model: l, control: template.ControlTokens(l.Tokenizer), engine: startEngine(l, limits, time.Now), health: health.NewServer()}
+	s.grpc = grpc.NewServer(grpc.MaxRecvMsgSize(maxRequest), grpc.InTapHandle(s.admit))
 	inferencepb.RegisterInferenceServer(s.grpc, s)
 	grpc_health_v1.RegisterHealthServer(s.grpc, s.health)
 	reflection.Register(s.grpc)
 	return s
 }
 
-// Serve accepts requests until Stop.
-func (s *Server) Serve(l net.Listener) error {
+// Serve accepts requests until Stop, from clients that send the key with this KeySum. Call it once.
+func (s *Server) Serve(l net.Listener, keySum string) error {
+	s.keySum = strings.ToLower(keySum)
 	if err := s.grpc.Serve(l); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
 		return fmt.Errorf("inference: serve: %w", err)
 	}
 	return nil
 }
 
-// Run accepts requests until ctx ends, then stops the server.
-func (s *Server) Run(ctx context.Context, l net.Listener) error {
+// Run is like Serve, but accepts requests until ctx ends, then stops the server.
+func (s *Server) Run(ctx context.Context, l net.Listener, keySum string) error {
 	served := make(chan error, 1)
-	go func() { served <- s.Serve(l) }()
+	go func() { served <- s.Serve(l, keySum) }()
 	select {
 	case err := <-served:
 		return err
@@ -124,7 +128,8 @@ func (s *Server) Answer(ctx context.Context, in *inferencepb.GenerateRequest, pi
 	return finish, nil
 }
 
-func (s *Server) generate(ctx context.Context, in *inferencepb.GenerateRequest, send func(piece string) error) (*inferencepb.Finish, error) {
+func (s *Server) generate(ctx context.Context, in *inferencepb.GenerateRequest, send func(piece string) error) (_ *inferencepb.Finish, err error) {
+	defer tokenizer.Recover(&err)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the computation if a stop string ends the text
 	r, err := s.prepare(ctx, in)
@@ -203,7 +208,8 @@ func (s *Server) Room(in *inferencepb.GenerateRequest) (int, error) {
 	return s.model.Network.Config().MaxPositions - len(tokens), err
 }
 
-func (s *Server) tokens(in *inferencepb.GenerateRequest) ([]int32, error) {
+func (s *Server) tokens(in *inferencepb.GenerateRequest) (_ []int32, err error) {
+	defer tokenizer.Recover(&err)
 	if len(in.GetMessages()) == 0 {
 		return s.model.Tokenizer.Encode(in.GetPrompt(), true), nil
 	}
