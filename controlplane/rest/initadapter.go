@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/contract"
@@ -88,15 +89,22 @@ func addAdapter(view state.View, stage api.Stage, out *api.Assignment) {
 	}
 }
 
+// adapterReads has the adapters of one request, by job. Each costs a process, and many stages may name it.
+type adapterReads map[string]func() (plan.Adapter, error)
+
 // inheritAdapter returns a training config with the settings that it takes over from its
 // training.init_adapter, and lists these settings. If the adapter cannot be read now, the stage
 // itself checks it later.
-func (s *Server) inheritAdapter(ctx context.Context, view state.View, c contract.Config) (contract.TrainingConfig, []plan.Setting, *contract.Error) {
+func (s *Server) inheritAdapter(ctx context.Context, view state.View, c contract.Config,
+	read adapterReads) (contract.TrainingConfig, []plan.Setting, *contract.Error) {
 	id := c.Training.InitAdapter
 	if id == "" {
 		return c.Training, nil, nil
 	}
-	adapter, err := s.readAdapter(ctx, view, id)
+	if read[id] == nil {
+		read[id] = sync.OnceValues(func() (plan.Adapter, error) { return s.readAdapter(ctx, view, id) })
+	}
+	adapter, err := read[id]()
 	var stopped *reader.LimitError
 	var fault *contract.Error
 	switch {

@@ -76,7 +76,7 @@ func (s *Server) planJob(ctx context.Context, in *planIn) (*planOut, error) {
 func (s *Server) plan(ctx context.Context, view state.View, c *state.CreateJob, data api.PlanData) (api.JobPlan, []api.FieldError) {
 	out := api.JobPlan{Model: c.Model, Stages: []api.StagePlan{}}
 	var faults []api.FieldError
-	nodes := view.Nodes()
+	nodes, adapters := view.Nodes(), adapterReads{}
 	for i := range c.Pipeline.Stages {
 		n := &c.Pipeline.Stages[i]
 		if n.Kind != api.KindTraining || c.Model == "" {
@@ -93,7 +93,7 @@ func (s *Server) plan(ctx context.Context, view state.View, c *state.CreateJob, 
 		if err != nil {
 			continue // cannot happen: checkJob has read it
 		}
-		training, inherited, fault := s.inheritAdapter(ctx, view, config)
+		training, inherited, fault := s.inheritAdapter(ctx, view, config, adapters)
 		if fault != nil {
 			faults = append(faults, api.FieldError{Field: prefix + "." + fault.Field, Message: fault.Message + "; " + fault.Hint})
 			continue
