@@ -39,6 +39,9 @@ func (l Limits) Enter(parent int) error {
 			return fmt.Errorf("sandbox: change to user %d: %w", l.User, err)
 		}
 	}
+	if l.User == 0 {
+		protectOthersLimits()
+	}
 	if l.User != 0 || l.Landlock {
 		if err := dropCapabilities(); err != nil {
 			return fmt.Errorf("sandbox: drop capabilities: %w", err)

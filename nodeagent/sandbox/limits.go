@@ -1,6 +1,7 @@
 package sandbox
 
-// Limits say what a process may touch. The zero value takes nothing away but new privileges.
+// Limits say what a process may touch. The zero value takes away only new privileges and the right to set
+// the resource limits of other processes.
 type Limits struct {
 	// User is the user id and group id of the process; 0 means those of its parent.
 	User int `json:"user,omitempty"`
