@@ -1,14 +1,21 @@
 package launcher_test
 
 import (
+	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
+	"github.com/tunemesh/tunemesh/nodeagent/sandbox"
 )
 
 // prelude lets all processes of a script inherit the writing end of a FIFO, so that its reader knows
@@ -135,5 +142,41 @@ func TestOrphansThatHaveEndedDoNotCountAsProcesses(t *testing.T) {
 	x, _ := hostile(t, `echo up; for i in $(seq 60); do (true &); sleep 0.001; done`, launcher.Quota{Processes: 40})
 	if exit := x.wait(); exit.Fault != nil || exit.Code != 0 {
 		t.Errorf("exit = %+v", exit)
+	}
+}
+
+// Lower limits would kill a neighbor, or keep the shim and the agent from finding the command's processes.
+func TestACommandSetsOnlyItsOwnResourceLimits(t *testing.T) {
+	neighbor := exec.Command("sleep", "60")
+	if err := neighbor.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = neighbor.Process.Kill(); _ = neighbor.Wait() }()
+	s, l := spec(t, fmt.Sprintf(`try() { "$@" >/dev/null 2>&1 && echo allowed || echo refused; }
+try prlimit --pid %[1]d --cpu=1:1; try prlimit --pid $PPID --locks=1:1
+try prlimit --pid %[1]d; try prlimit --pid $$ --nofile=99:99; try prlimit --nofile=50:50 true`, neighbor.Process.Pid)), local(t)
+	s.Limits = &sandbox.Limits{}
+	h, err := l.Start(t.Context(), s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	x := launched{t, l, h, s.Dir, s.Output}
+	x.wait()
+	if got, want := strings.Join(x.waitOutput(5), " "), "refused refused allowed allowed allowed"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// The kernel counts all threads of the user, also those of a browser that is opened later.
+func TestALowProcessLimitLeavesRoomForTheUsersOtherPrograms(t *testing.T) {
+	x, _ := hostile(t, `prlimit --nproc --noheadings --raw --output SOFT`, launcher.Quota{Processes: 40})
+	x.wait()
+	var own unix.Rlimit
+	if err := unix.Getrlimit(unix.RLIMIT_NPROC, &own); err != nil {
+		t.Fatal(err)
+	}
+	line := x.waitOutput(1)[0]
+	if got, err := strconv.ParseUint(line, 10, 64); err == nil && got < min(own.Cur, 4096) || err != nil && line != "unlimited" {
+		t.Errorf("the command cannot fork once its user has %s threads", line)
 	}
 }

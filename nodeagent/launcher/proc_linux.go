@@ -157,9 +157,10 @@ func (q Quota) exceeded() bool {
 func (q Quota) enter() {
 	lowerLimit(unix.RLIMIT_FSIZE, uint64(q.MaxFileBytes()))
 	// The shim counts only now and then, so the kernel must hold a fork bomb until it does. The kernel
-	// counts all threads of the user, who may have others.
+	// counts all threads of the user, who may start other programs later. So the room for these does not
+	// shrink with the quota.
 	if all, _ := loadavg(); all > 0 {
-		lowerLimit(unix.RLIMIT_NPROC, uint64(all+2*q.MaxProcesses()))
+		lowerLimit(unix.RLIMIT_NPROC, uint64(all+q.MaxProcesses()+max(q.MaxProcesses(), Quota{}.MaxProcesses())))
 	}
 	for _, resource := range markLimits {
 		lowerLimit(resource, markValue)
