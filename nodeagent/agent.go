@@ -17,6 +17,7 @@ import (
 	"github.com/tunemesh/tunemesh/failpoint"
 	"github.com/tunemesh/tunemesh/nodeagent/cache"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
 // Agent is the agent of one node. Run may be called once.
@@ -166,14 +167,14 @@ func (a *Agent) recover(work context.Context) error {
 			if h, err := a.launcher.Find(p.launch()); err == nil {
 				_ = a.launcher.Kill(h)
 			}
-			_ = os.RemoveAll(p.root)
+			_ = stagefile.RemoveAll(p.root)
 			continue
 		}
 		if rec.Phase == phasePrepare {
 			h, err := a.launcher.Find(p.launch())
 			if err != nil {
 				log.Info("attempt was not launched before the restart", "job", rec.Assignment.JobID, "stage", rec.Assignment.Stage.Name, "why", err)
-				_ = os.RemoveAll(p.root)
+				_ = stagefile.RemoveAll(p.root)
 				continue
 			}
 			_ = failpoint.At(failpoint.AfterStageFound)

@@ -7,6 +7,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/contract"
 	"github.com/tunemesh/tunemesh/failpoint"
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
 // followAssignments polls the attempts that should run on this node and starts or stops
@@ -76,7 +77,7 @@ func (a *Agent) accept(work context.Context, as api.Assignment) {
 	if err := checkAssignment(as); err != nil {
 		rec.Phase, rec.Failure = phaseExited, failure(contract.ClassInternal, "BAD_ASSIGNMENT", "%v", err)
 	}
-	_ = os.RemoveAll(p.root)
+	_ = stagefile.RemoveAll(p.root)
 	err := os.MkdirAll(p.launch(), 0o750)
 	if err == nil {
 		err = p.save(rec)

@@ -2,12 +2,12 @@ package nodeagent
 
 import (
 	"io/fs"
-	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
 // fullDiskTexts are what programs print when a disk or a quota is full.
@@ -30,7 +30,7 @@ func (r *runner) handleFullDisk(e *api.StageError) {
 		e.DiskBytes = diskUsage(r.p.root) + diskUsage(r.a.checkpointDir(r.as))
 	}
 	for _, dir := range []string{r.p.scratch(), r.p.out(), r.p.in()} {
-		if err := os.RemoveAll(dir); err != nil {
+		if err := stagefile.RemoveAll(dir); err != nil {
 			r.log.Warn("cannot delete files of an attempt that filled the disk", "error", err)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/shirou/gopsutil/v4/disk"
+
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
 // gcInterval is how often old jobs are deleted. gcMinAge is how long a job is always kept,
@@ -41,7 +43,7 @@ func (a *Agent) clearBroken() {
 	left, _ := filepath.Glob(filepath.Join(a.cfg.Dir, "jobs", "*", "checkpoints", restorePattern))
 	tried, _ := filepath.Glob(filepath.Join(a.cfg.Dir, "attempts", tryPattern))
 	for _, dir := range append(left, tried...) {
-		if err := os.RemoveAll(dir); err != nil {
+		if err := stagefile.RemoveAll(dir); err != nil {
 			a.cfg.Logger.Warn("cannot delete what an earlier agent left", "dir", dir, "error", err)
 		}
 	}
@@ -74,7 +76,7 @@ func (a *Agent) collect(now time.Time, diskLow bool) {
 			continue
 		}
 		a.cfg.Logger.Info("deleting old job", "job", e.Name())
-		if err := os.RemoveAll(a.jobDir(e.Name())); err != nil {
+		if err := stagefile.RemoveAll(a.jobDir(e.Name())); err != nil {
 			a.cfg.Logger.Warn("cannot delete old job", "job", e.Name(), "error", err)
 		}
 	}

@@ -3,6 +3,7 @@
 package nodeagent_test
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -224,6 +225,31 @@ until [ -e ready ]; do sleep 0.01; done; `+then))
 			x.start(x.program, "agent", dir, plane.URL)
 			p.ended(83)
 			gone(t, pid)
+		})
+	}
+}
+
+func TestFoldersThatResistDeletionAreDeleted(t *testing.T) {
+	for name, script := range map[string]string{
+		"closed and read-only": `mkdir -p a/b "$C/c"; touch a/b/f "$C/c/f"; chmod 555 a/b "$C/c"; chmod 0 a "$C" .; `,
+		// The agent may open only 200 files, and os.RemoveAll keeps one open for each level.
+		"nested deeply": `mkdir -p $(yes d | head -n 400 | tr '\n' /); `,
+	} {
+		t.Run(name, func(t *testing.T) {
+			x, p := newHost(t, uint32(cmp.Or(os.Getuid(), 4711))), newPlane(t)
+			plane := httptest.NewServer(p.handler())
+			t.Cleanup(plane.Close)
+			dir := x.path("agent")
+			x.start("prlimit", "--nofile=200", x.program, "agent", dir, plane.URL)
+			defer endStages(config(dir))
+			p.assign(shell(84, findCheckpoints+`set -e; `+script+succeed))
+			if r := p.ended(84); r.State != api.AttemptSucceeded {
+				t.Fatalf("report %+v %+v", r, r.Error)
+			}
+			cleared(t, dir, 84)
+			if left, _ := filepath.Glob(filepath.Join(dir, "jobs", "*", "checkpoints", "*")); len(left) > 0 {
+				t.Errorf("not deleted: %v", left)
+			}
 		})
 	}
 }

@@ -158,7 +158,7 @@ func (r *runner) downloadCheckpoint(ctx context.Context, c api.Checkpoint, dir s
 	if err := os.Chmod(tmp, 0o750); err != nil {
 		return fmt.Errorf("nodeagent: restore checkpoint: %w", err)
 	}
-	if err := os.RemoveAll(dir); err != nil {
+	if err := stagefile.RemoveAll(dir); err != nil {
 		return fmt.Errorf("nodeagent: restore checkpoint: %w", err)
 	}
 	if err := failpoint.At(failpoint.BeforeCheckpointRestored); err != nil {

@@ -64,7 +64,7 @@ func (r *runner) pruneCheckpoints(uploaded string) error {
 func (r *runner) deleteCheckpoint(dir, name string) error {
 	// A new folder could not be created on a full disk.
 	tmp := filepath.Join(filepath.Dir(dir), strings.TrimSuffix(restorePattern, "*")+r.as.Stage.Name+"-"+name)
-	err := os.RemoveAll(tmp)
+	err := stagefile.RemoveAll(tmp)
 	if err == nil {
 		err = os.Rename(filepath.Join(dir, name), tmp)
 	}
@@ -72,7 +72,7 @@ func (r *runner) deleteCheckpoint(dir, name string) error {
 		return nil
 	}
 	if err == nil {
-		err = os.RemoveAll(tmp)
+		err = stagefile.RemoveAll(tmp)
 	}
 	if err != nil {
 		return fmt.Errorf("nodeagent: delete checkpoint %s: %w", name, err)
@@ -85,7 +85,7 @@ func (r *runner) deleteCheckpoint(dir, name string) error {
 func (r *runner) dropCheckpoints() {
 	dir := r.a.checkpointDir(r.as)
 	for _, path := range []string{dir, dir + uploadedList, dir + newestFence} {
-		if err := os.RemoveAll(path); err != nil {
+		if err := stagefile.RemoveAll(path); err != nil {
 			r.log.Warn("cannot delete the checkpoints of a finished stage", "error", err)
 		}
 	}

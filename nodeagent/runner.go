@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"os"
 	"slices"
 	"strconv"
 	"sync"
@@ -15,6 +14,7 @@ import (
 	"github.com/tunemesh/tunemesh/contract"
 	"github.com/tunemesh/tunemesh/failpoint"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 	"github.com/tunemesh/tunemesh/tracing"
 )
 
@@ -530,7 +530,7 @@ func (r *runner) clear() {
 		r.log.Warn("cannot keep the attempt's output for the archive", "error", err)
 	}
 	_ = failpoint.At(failpoint.AfterSpoolKept)
-	if err := os.RemoveAll(r.p.root); err != nil {
+	if err := stagefile.RemoveAll(r.p.root); err != nil {
 		r.log.Warn("cannot delete the attempt's files", "error", err)
 	}
 }

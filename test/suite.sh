@@ -82,6 +82,8 @@ security) #     every route against everybody; a rogue node, stage and web page;
   attack ./nodeagent ASparseEventFile AFloodOfLines ACancelEndsTheWork HostileFiles AFIFOInThePlace AStageThatReachesALimit DetachedProcessesEnd
   attack ./nodeagent/launcher NothingOutlives AStageCannotDodge AForkBomb
   attack ./nodeagent/stagefile ASwappedFile
+  attack ./nodeagent FoldersThatResistDeletion
+  attack ./nodeagent/launcher ACommandSetsOnlyItsOwn
   TUNEMESH_E2E=1 attack ./test/e2e ACustomStageCannotRead
   ;;
 vulnerabilities) # govulncheck, pip-audit and npm audit; fails with "not checked" where a database cannot be reached

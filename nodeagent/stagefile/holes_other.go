@@ -16,3 +16,4 @@ func OnDisk(info fs.FileInfo) int64 { return info.Size() }
 
 func nextHole(*os.File, int64) int64 { return math.MaxInt64 }
 func idOf(fs.FileInfo) fileID        { return fileID{} }
+func isOwn(fs.FileInfo) bool         { return false }

@@ -56,3 +56,8 @@ func idOf(info fs.FileInfo) fileID {
 	}
 	return fileID{}
 }
+
+func isOwn(info fs.FileInfo) bool {
+	st, ok := info.Sys().(*syscall.Stat_t)
+	return ok && int(st.Uid) == os.Geteuid()
+}

@@ -29,7 +29,7 @@ const (
 )
 
 // Walk calls visit for name and everything below it, in no particular order. Only name itself may be a
-// link to a folder.
+// link to a folder. visit returns fs.SkipDir to skip what a folder contains.
 func Walk(ctx context.Context, root *os.Root, name string, visit func(name string, kind fs.FileMode) error) error {
 	info, err := root.Stat(name)
 	if err != nil {
@@ -45,7 +45,9 @@ func walk(ctx context.Context, root *os.Root, name string, kind fs.FileMode, vis
 	if strings.Count(name, "/") > maxDepth {
 		return fmt.Errorf("%w: folders are nested more than %d deep", ErrExcessive, maxDepth)
 	}
-	if err := visit(name, kind); err != nil || !kind.IsDir() {
+	if err := visit(name, kind); errors.Is(err, fs.SkipDir) {
+		return nil
+	} else if err != nil || !kind.IsDir() {
 		return err
 	}
 	dir, err := root.OpenFile(name, readOnly, 0)

@@ -100,7 +100,7 @@ func (c *checkpoints) forget(ctx context.Context, name string) error {
 	if err != nil || now != known {
 		return nil // the command has deleted or replaced it
 	}
-	return os.RemoveAll(path.Join(c.dir, name))
+	return stagefile.RemoveAll(path.Join(c.dir, name))
 }
 
 // sendCheckpoint sends an entry of the checkpoint folder, unless the agent has it. An entry that has

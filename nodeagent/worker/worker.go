@@ -15,6 +15,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher/remote"
+	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
 // Config configures a worker.
@@ -83,7 +84,7 @@ func Run(ctx context.Context, c Config) error {
 	if err := os.MkdirAll(filepath.Join(root, "launch"), 0o750); err != nil {
 		return fmt.Errorf("worker: %w", err)
 	}
-	defer os.RemoveAll(root)
+	defer stagefile.RemoveAll(root)
 	w.paths = newPaths(root, program, work.Spec.Elsewhere)
 	for _, part := range work.Spec.Elsewhere.Parts {
 		if part.Use == launcher.UseCheckpoints {
