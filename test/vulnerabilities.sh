@@ -3,7 +3,7 @@
 # It exits with 0 if all three passed, 1 if something was found, and 2 if something was not checked.
 #
 # Behind a package mirror, a tool may report no findings although it has no database. So each tool must
-# first find the holes of an old package that is known to have some.
+# first report an old package that is known to be vulnerable.
 #
 # GOVULNDB=URL uses a mirror of Go's database.
 set -uo pipefail

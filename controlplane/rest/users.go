@@ -251,7 +251,7 @@ func (s *Server) invited(code string) (api.User, string, error) {
 		u, err := s.accounts().User(t.UserID)
 		return u, t.ID, err
 	}
-	p := problem(http.StatusUnauthorized, api.ProblemUnauthorized, "this invitation has expired or was already used, or is out of date")
+	p := problem(http.StatusUnauthorized, api.ProblemUnauthorized, "this invitation has expired, was already used or was replaced")
 	p.Hint = "ask an admin of the mesh for a new link; they get it with `tunemesh user invite`"
 	return api.User{}, "", p
 }

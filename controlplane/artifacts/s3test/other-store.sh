@@ -35,7 +35,10 @@ EOT
       garage layout assign --zone lab --capacity 1T "$(garage node id --quiet | cut -c 1-16)"
       garage layout apply --version 1
       garage key import --yes -n tunemesh "$access" "$secret"
-      garage key allow --create-bucket tunemesh
+      for bucket in backups datasets models checkpoints artifacts; do
+        garage bucket create $bucket
+        garage bucket allow --read --write $bucket --key tunemesh
+      done
     } > /dev/null 2>&1 &
   fi
   exec garage server
