@@ -641,8 +641,8 @@ func TestACancelledAttemptIsStoppedAndReported(t *testing.T) {
 	cleared(t, dir, 49)
 }
 
-// The agent then hears of the cancellation from the answer to a report. Whoever cancelled the job
-// waited for ever to hear that the attempt has stopped.
+// The agent then learns of the cancellation from the response to a report. Whoever cancelled the job
+// waited forever to hear that the attempt has stopped.
 func TestAnAttemptCancelledAsItStartsOrEndsIsReportedAsStopped(t *testing.T) {
 	for _, state := range []api.AttemptState{api.AttemptRunning, api.AttemptSucceeded} {
 		t.Run(string(state), func(t *testing.T) {
@@ -655,6 +655,21 @@ func TestAnAttemptCancelledAsItStartsOrEndsIsReportedAsStopped(t *testing.T) {
 			}
 			cleared(t, dir, 64)
 		})
+	}
+}
+
+// The control plane refuses the report "running" of a cancelled attempt as stale. The agent then dropped
+// the attempt's last lines and checkpoint.
+func TestACancelThatOvertakesTheRunningReportLosesNoOutput(t *testing.T) {
+	p, c := newPlane(t), config(t.TempDir())
+	p.assign(shell(65, `trap 'echo last; exit' TERM; echo first; while :; do sleep 0.05; done 2> /dev/null`))
+	end := run(t, p, c)
+	p.until("it runs", func() bool { return len(p.reports[65]) == 1 && len(p.events[65]) == 1 })
+	end()
+	p.cancelAt = api.AttemptRunning // a restarted agent sends that report again
+	run(t, p, c)
+	if r := p.ended(65); r.State != api.AttemptCancelled || r.Lines != 2 || !slices.Equal(p.messages(65), []string{"first", "last"}) {
+		t.Errorf("report %+v with the lines %q", r, p.messages(65))
 	}
 }
 

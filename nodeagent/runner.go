@@ -453,7 +453,9 @@ func (r *runner) reportRunning(ctx context.Context, ended <-chan struct{}) {
 	for n := 0; ; n++ {
 		err := r.a.cp.ReportAttempt(ctx, r.as.Fence, api.AttemptReport{State: api.AttemptRunning})
 		if isStale(err) {
-			r.stop(reasonStale)
+			// A cancelled attempt gets this response too, and its last lines and checkpoint are still wanted.
+			// If the attempt really is stale, the next call says so.
+			r.stop(reasonCancelled)
 		}
 		if err == nil || isStale(err) || isRefused(err) {
 			return
