@@ -25,7 +25,11 @@ const (
 	pathInternalDocument = "/openapi-internal.json"
 )
 
-func init() { huma.DefaultArrayNullable = false }
+func init() {
+	huma.DefaultArrayNullable = false
+	// Otherwise a second spelling of a name reaches the handler without being checked.
+	huma.ValidateStrictCasing = true
+}
 
 func (s *Server) apiConfig(title string) huma.Config {
 	c := huma.DefaultConfig(title, s.Version.Version)

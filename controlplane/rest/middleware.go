@@ -48,10 +48,12 @@ func bodyShape(pattern string) shape.Limits {
 	switch {
 	case bodyLimit(pattern) > maxBody: // lists of events and files, with whatever a stage has put into them
 		return shape.Limits{Values: 2 * values, Levels: 2}
-	case pattern == "POST /api/v1/ai/detect-task", pattern == "POST /api/v1/ai/explain-metrics": // rows of data, points of curves
-		return shape.Limits{Values: 10 * values, NameBytes: nameBytes}
+	case pattern == "POST /api/v1/ai/detect-task": // rows of data, which may have a column twice
+		return shape.Limits{Values: 10 * values, NameBytes: nameBytes, UniqueLevels: 2}
+	case pattern == "POST /api/v1/ai/explain-metrics": // points of curves
+		return shape.Limits{Values: 10 * values, NameBytes: nameBytes, UniqueLevels: shape.MaxDepth}
 	}
-	return shape.Limits{Values: values, NameBytes: nameBytes}
+	return shape.Limits{Values: values, NameBytes: nameBytes, UniqueLevels: shape.MaxDepth}
 }
 
 // readBody reads a body completely before the handler runs, so that a body that is too large,

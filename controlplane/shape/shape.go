@@ -7,6 +7,7 @@ package shape
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 )
 
@@ -22,6 +23,9 @@ type Limits struct {
 	Levels int
 	// NameBytes limits the length of the name of a member; 0 means no limit.
 	NameBytes int
+	// UniqueLevels is in how many of the outer levels an object must not have a name twice. A schema checks
+	// only the last value of a name, but a struct keeps an earlier one if the last is null.
+	UniqueLevels int
 }
 
 // Check returns an error that continues the sentence "the body ..." if a JSON text exceeds a limit. It
@@ -29,7 +33,8 @@ type Limits struct {
 func (l Limits) Check(text []byte) error {
 	levels := cmp.Or(l.Levels, MaxDepth)
 	depth, values, quoted := 0, 0, false
-	start, length := 0, 0 // of the last string
+	start, length := 0, 0                   // of the last string
+	var names [MaxDepth + 1]map[string]bool // of the open objects, by depth
 	for i := 0; i < len(text); i++ {
 		b := text[i]
 		switch {
@@ -42,7 +47,22 @@ func (l Limits) Check(text []byte) error {
 			quoted, start = true, i+1
 		case b == ':' && l.NameBytes > 0 && length > l.NameBytes:
 			return fmt.Errorf("has a name of %d bytes that begins with %.40q, at most %d are allowed", length, text[start:i], l.NameBytes)
+		case b == ':' && start > 0 && depth > 0 && depth <= l.UniqueLevels:
+			var name string
+			_ = json.Unmarshal(text[start-1:start+length+1], &name) // the parser reports a wrong escape
+			if names[depth][name] {
+				return fmt.Errorf("has the name %.100q twice in one object", name)
+			}
+			if names[depth] == nil {
+				names[depth] = map[string]bool{}
+			}
+			if names[depth][name], start = true, 0; len(names[depth]) > l.Values { // without commas, nothing else counts them
+				return fmt.Errorf("has more than %d values", l.Values)
+			}
 		case b == '}' || b == ']':
+			if depth > 0 {
+				names[depth] = nil
+			}
 			depth--
 		case b == '{' || b == '[':
 			if depth++; depth > MaxDepth {

@@ -11,6 +11,7 @@ import (
 
 func TestCheck(t *testing.T) {
 	small, outer := Limits{Values: 4, NameBytes: 3}, Limits{Values: 4, Levels: 2}
+	unique := Limits{Values: 20, UniqueLevels: 2}
 	for _, c := range []struct {
 		limits     Limits
 		text, want string
@@ -25,6 +26,11 @@ func TestCheck(t *testing.T) {
 		{outer, strings.Repeat("[", MaxDepth), "nil"},
 		{outer, strings.Repeat("[", MaxDepth+1), "levels deep"},
 		{small, `"\`, "nil"},
+		{unique, `{"a":{"a":"a"},"b":{"a":1,"A":2},"c":[{"d":1,"d":2}]}`, "nil"},
+		{unique, `{"a":{"b":1},"\u0061" :null}`, `the name "a" twice`},
+		{unique, `{"a":{"b":1,"b":1}}`, `the name "b" twice`},
+		{unique, `}}:"a":{:"a"::`, "nil"},
+		{unique, `{:"a"::`, "nil"},
 	} {
 		if err := c.limits.Check([]byte(c.text)); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s: %v, want %s", c.text, err, c.want)
