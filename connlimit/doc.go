@@ -6,4 +6,6 @@
 // A connection is idle unless it serves a caller who has proved who they are. So it is idle during the
 // TLS handshake, between requests, and during any request of a stranger, however slowly that arrives.
 // Idle connections count by address, and busy ones by caller.
+//
+// Unsent applies the same rule to the memory of responses that wait for their reader.
 package connlimit

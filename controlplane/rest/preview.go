@@ -1,7 +1,6 @@
 package rest
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -93,14 +92,13 @@ func (s *Server) configFile(ctx context.Context, a api.Artifact) ([]byte, error)
 	return io.ReadAll(io.LimitReader(r, maxConfigFile))
 }
 
-// asker returns whose share of the readers a request uses. All tokens and sessions of a person have the
-// same one. Without a workspace, it is the first that the caller may use.
+// asker returns whose share of the readers a request uses. Without a workspace, it is the first that the
+// caller may use.
 func (s *Server) asker(ctx context.Context, workspace string) reader.Asker {
 	if workspace == "" {
 		if all := s.view(ctx).Workspaces(); len(all) > 0 {
 			workspace = all[0].Name
 		}
 	}
-	caller := auth.Caller(ctx)
-	return reader.Asker{Workspace: workspace, Person: cmp.Or(caller.UserID, caller.Parent, caller.ID)}
+	return reader.Asker{Workspace: workspace, Person: s.holder(auth.Caller(ctx))}
 }

@@ -177,6 +177,7 @@ type Server struct {
 	handler    http.Handler
 	streams    chan struct{} // one element per open stream
 	streamsOf  streamCounts
+	unsent     connlimit.Unsent
 	wrong      auth.WrongTokens
 	logins     *logins
 	quotas     auth.Quotas
@@ -274,6 +275,7 @@ func NewHTTPServer(h http.Handler, log *slog.Logger) *http.Server {
 		ConnContext:       connlimit.Context,
 		ReadHeaderTimeout: 10 * time.Second,
 		IdleTimeout:       2 * time.Minute,
+		HTTP2:             &http.HTTP2Config{WriteByteTimeout: 30 * time.Second}, // a deadline cannot end a stream of a stalled connection
 		MaxHeaderBytes:    64 << 10,
 		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
