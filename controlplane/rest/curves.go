@@ -15,6 +15,10 @@ import (
 const (
 	// maxCurvePoints limits the number of points of all cached jobs: about 80 MB.
 	maxCurvePoints = 2_000_000
+	// maxJobPoints limits those of one job, and those of one response. A stage can report any number.
+	maxJobPoints = maxCurvePoints / 2
+	// pointBytes is the memory of a point.
+	pointBytes = 40
 	// maxCurves limits the number of metrics and attempts of a job.
 	maxCurves = 1000
 	// maxNotes limits the number of warnings and errors that are kept of a job.
@@ -44,6 +48,7 @@ type jobCurves struct {
 	notes      []api.Event // with an error code
 	byKey      map[curveKey]*api.Curve
 	points     int
+	textBytes  int // of notes and names
 }
 
 type curveKey struct {
@@ -66,7 +71,7 @@ func (c *curveCache) of(job string) *jobCurves {
 		next := at.Next()
 		j := at.Value.(*jobCurves)
 		if j.mu.TryLock() { // otherwise it is being read
-			total += j.points + 100
+			total += j.points + j.textBytes/pointBytes + 100
 			j.mu.Unlock()
 		}
 		if total > maxCurvePoints && at != e {
@@ -95,7 +100,8 @@ func (s *Server) readNoted(ctx context.Context, job string, names []string, poin
 			return nil, nil, eventsError(err)
 		}
 		if generation != j.generation || j.byKey == nil { // events may have other numbers
-			j.generation, j.after, j.curves, j.notes, j.byKey, j.points = generation, 0, nil, nil, map[curveKey]*api.Curve{}, 0
+			j.generation, j.after, j.curves, j.notes, j.byKey = generation, 0, nil, nil, map[curveKey]*api.Curve{}
+			j.points, j.textBytes = 0, 0
 		}
 		list, err := s.Events.Read(ctx, job, j.after, 4*batchSize)
 		if err != nil {
@@ -126,6 +132,8 @@ func (s *Server) readNoted(ctx context.Context, job string, names []string, poin
 func (j *jobCurves) add(e api.Event) {
 	if e.ErrorCode != "" && len(j.notes) < maxNotes {
 		j.notes = append(j.notes, e)
+		text, _ := json.Marshal(e) // it was read from JSON
+		j.textBytes += len(text)
 	}
 	figures := map[string]*float64{"loss": e.Loss, "eval_loss": e.EvalLoss, "learning_rate": e.LearningRate, "samples_per_sec": e.SamplesPerSec, "tokens_per_sec": e.TokensPerSec, "grad_norm": e.GradNorm}
 	for name, v := range figures {
@@ -159,6 +167,7 @@ func (j *jobCurves) point(e api.Event, name string, v float64) {
 		}
 		c = &api.Curve{JobID: j.job, Name: strings.Clone(name), Stage: e.Stage, Attempt: e.Attempt, Fence: e.Fence, NodeID: e.NodeID}
 		j.byKey[key] = c
+		j.textBytes += 2 * len(name)
 		j.curves = append(j.curves, c)
 	}
 	step, epoch := int64(c.Total+1), 0.0
@@ -172,6 +181,19 @@ func (j *jobCurves) point(e api.Event, name string, v float64) {
 	j.points++
 	c.Steps, c.Times = append(c.Steps, step), append(c.Times, float64(e.Timestamp.UnixMilli())/1000)
 	c.Epochs, c.Values, c.Events = append(c.Epochs, epoch), append(c.Values, v), append(c.Events, e.Seq)
+	if j.points > maxJobPoints {
+		j.halve()
+	}
+}
+
+// halve drops about half of the points of the long curves. Short ones stay as they are.
+func (j *jobCurves) halve() {
+	average := j.points / len(j.curves)
+	j.points = 0
+	for _, c := range j.curves {
+		*c = thin(*c, max(len(c.Values), average)/2)
+		j.points += len(c.Values)
+	}
 }
 
 // thin returns a curve with at most that many points. It divides the curve into equal parts and keeps

@@ -1,8 +1,10 @@
 package rest
 
 import (
+	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/tunemesh/tunemesh/api"
@@ -46,5 +48,49 @@ func TestAModelsLossIsNoPointOfTheTrainingCurve(t *testing.T) {
 	}
 	if want := []string{"training loss", "evaluation perplexity"}; !slices.Equal(names, want) {
 		t.Errorf("the curves are %q, want %q", names, want)
+	}
+}
+
+func TestAFloodOfMetricsTakesLimitedMemory(t *testing.T) {
+	const events = 400_000
+	j := jobCurves{byKey: map[curveKey]*api.Curve{}}
+	for i := range events {
+		v := 1.0
+		if i == 1234 {
+			v = 50
+		}
+		j.add(api.Event{Type: api.EventMetric, Loss: &v, EvalLoss: &v, LearningRate: &v, SamplesPerSec: &v, TokensPerSec: &v, GradNorm: &v})
+	}
+	kept := 0
+	for _, c := range j.curves {
+		kept += len(c.Values)
+		if c.Total != events || c.Steps[0] != 1 || c.Steps[len(c.Steps)-1] != events || slices.Max(c.Values) != 50 {
+			t.Errorf("%s has lost its total, an end or its spike", c.Name)
+		}
+	}
+	if kept > maxCurvePoints {
+		t.Errorf("one job keeps %d points, more than all together may have", kept)
+	}
+}
+
+func TestAFloodOfLongTextsLeavesTheCurveCache(t *testing.T) {
+	long := strings.Repeat("x", 60_000)
+	for name, event := range map[string]func(i int) api.Event{
+		"warnings": func(int) api.Event { return api.Event{ErrorCode: "X", Message: long} },
+		"names": func(i int) api.Event {
+			return api.Event{Type: api.EventMetric, Fields: fmt.Appendf(nil, `{"%d%s":1}`, i, long)}
+		},
+	} {
+		cache := newCurveCache()
+		for job := range 10 { // 12 MB each
+			j := cache.of(fmt.Sprint(job))
+			j.byKey = map[curveKey]*api.Curve{}
+			for i := range maxNotes {
+				j.add(event(i))
+			}
+		}
+		if len(cache.byJob) == 10 {
+			t.Errorf("the cache keeps 120 MB of %s", name)
+		}
 	}
 }

@@ -40,7 +40,8 @@ func (s *Server) getMetrics(ctx context.Context, in *metricsIn) (*listOut[api.Cu
 		names = []string{"loss", "eval_loss"}
 	}
 	var out []api.Curve
-	for _, id := range distinct(in.Jobs) {
+	jobs := distinct(in.Jobs)
+	for _, id := range jobs {
 		if _, err := s.view(ctx).Job(id); err != nil {
 			return nil, err
 		}
@@ -48,7 +49,9 @@ func (s *Server) getMetrics(ctx context.Context, in *metricsIn) (*listOut[api.Cu
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, list...)
+		for _, c := range list {
+			out = append(out, thin(c, max(4, maxJobPoints/len(jobs)/len(list))))
+		}
 	}
 	return listed(out), nil
 }
