@@ -59,6 +59,7 @@ security) #     every route against everybody; a rogue node, stage and web page;
   attack ./controlplane IdleConnectionsCannot MetricsNeedAToken
   attack ./controlplane/rest AJobCannotName AnAssignmentHasNothing ASmallRequestCosts ACurveThatIsNamedTwice QuotaCountsShared QuotaCountsUploads \
     QuotaCannotBeEvaded QuotaHoldsFor GossipShowsOnly ANodeCannotSendPrometheus
+  attack ./controlplane/rest AFieldCannotHide ProgramsOfOneAdmin UnreadResponses AFloodOfMetrics AFloodOfLongTexts JobsShareThePoints
   attack ./connlimit TheGreediestLoses
   attack ./results AComparisonIsNotMuchLarger
   attack ./test/peft NoBuiltInStageObeys TheEngineLeavesNoPort AStrangerInAWorkers TheEngineNeverUnpickles
