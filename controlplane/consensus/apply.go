@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -84,18 +85,29 @@ func timeLeft(ctx context.Context) time.Duration {
 
 // await waits for a future or for ctx, and translates Raft's error.
 func (n *Node) await(ctx context.Context, f raft.Future) error {
-	done := make(chan error, 1)
-	go func() { done <- f.Error() }()
 	select {
-	case err := <-done:
+	case err := <-n.result(f):
 		return n.translate(err)
 	case <-ctx.Done():
 		return fmt.Errorf("%w: %w", ErrUnknownOutcome, ctx.Err())
-	case <-n.stop:
-		// Raft never completes the futures of entries that were committed but not applied at
-		// shutdown.
-		return fmt.Errorf("%w: this server was closed", ErrUnknownOutcome)
 	}
+}
+
+// result returns a channel for the outcome of a future, which is raft.ErrRaftShutdown if the node is
+// closed first.
+//
+// Raft never completes a future that is still in one of its queues at shutdown, so its goroutine would
+// wait forever. Futures have a field for this, but Raft sets it only for its own, and their types are
+// not exported.
+func (n *Node) result(f raft.Future) <-chan error {
+	if v := reflect.ValueOf(f); v.Kind() == reflect.Pointer {
+		if field := v.Elem().FieldByName("ShutdownCh"); field.CanSet() {
+			field.Set(reflect.ValueOf(n.stop))
+		}
+	}
+	done := make(chan error, 1)
+	go func() { done <- f.Error() }()
+	return done
 }
 
 // translate turns an error of Raft into one of this package.

@@ -113,10 +113,8 @@ func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 	}
 	ctx, cancel := n.withTimeout(ctx)
 	defer cancel()
-	done := make(chan error, 1)
-	go func() { done <- future.Error() }()
 	select {
-	case err := <-done:
+	case err := <-n.result(future):
 		if err != nil {
 			return fmt.Errorf("consensus: transfer the leadership: %w", err)
 		}
