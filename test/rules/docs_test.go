@@ -81,3 +81,21 @@ func TestEveryFileAndFunctionNamedInAGuideExists(t *testing.T) {
 		}
 	}
 }
+
+// A renamed test must not leave the security suite unnoticed.
+func TestEveryListedAttackExists(t *testing.T) {
+	list, err := os.ReadFile("../attacks.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	sources := map[string]string{} // by package
+	for file, text := range files(t, "_test.go") {
+		sources[filepath.ToSlash(filepath.Dir(file))] += text
+	}
+	for line := range strings.Lines(string(list)) {
+		pkg, name, ok := strings.Cut(strings.TrimSpace(line), " ")
+		if ok && pkg != "#" && !strings.Contains(sources[pkg], "\nfunc Test"+name) {
+			t.Errorf("test/attacks.txt names Test%s..., which %s does not have", name, pkg)
+		}
+	}
+}
