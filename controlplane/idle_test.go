@@ -105,7 +105,9 @@ func TestIdleConnectionsCannotUseUpTheServersFiles(t *testing.T) {
 				if _, err := first.Read(make([]byte, 1)); errors.Is(err, os.ErrDeadlineExceeded) {
 					t.Fatalf("the oldest connection stays, although %d are silent %s", flood, what)
 				}
-				for ; held.Load() > files/4; time.Sleep(5 * time.Millisecond) {
+				// One address may keep a tenth of the files. While more are open, some of the flood has not been accepted
+				// yet, and could push out the next honest connection during its handshake.
+				for ; held.Load() > files/10; time.Sleep(5 * time.Millisecond) {
 					if time.Now().After(deadline) {
 						t.Fatalf("the server holds %d of %d connections that are silent %s", held.Load(), flood, what)
 					}
