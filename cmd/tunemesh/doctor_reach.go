@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -162,12 +163,19 @@ func checkStore(ctx context.Context, ask func(context.Context) (api.StoreProbe, 
 // the last object under the same prefix. Another try succeeds.
 var errConflict = errors.New("status 409")
 
+// mayPass reports whether an upload failed in a way that an agent gets over by sending it again: a
+// conflict or a broken connection, but not a store that cannot be reached.
+func mayPass(err error) bool {
+	var op *net.OpError
+	return errors.Is(err, errConflict) || errors.Is(err, io.EOF) || errors.As(err, &op) && op.Op != "dial" && !op.Timeout()
+}
+
 // roundTrip writes, reads and deletes a test object and returns its size.
 func roundTrip(ctx context.Context, do *http.Client, p api.StoreProbe) (int, error) {
 	data := make([]byte, max(1, min(maxProbeBytes, p.MaxBytes)))
 	_, _ = rand.Read(data) // never returns an error
 	_, err := viaLink(ctx, do, http.MethodPut, p.PutURL, data)
-	for try := 1; try < 5 && errors.Is(err, errConflict); try++ {
+	for try := 1; try < 5 && mayPass(err); try++ {
 		time.Sleep(100 * time.Millisecond)
 		_, err = viaLink(ctx, do, http.MethodPut, p.PutURL, data)
 	}

@@ -130,6 +130,7 @@ func TestADifferentClockIsReportedWithAHint(t *testing.T) {
 
 // stand is a fake control plane with an object store.
 type stand struct {
+	cuts    int // uploads whose connection breaks
 	mu      sync.Mutex
 	objects map[string]string
 	status  int    // status of /readyz, if not 200
@@ -155,6 +156,9 @@ func (s *stand) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		link := base + "/object?X-Amz-Signature=secretsignature"
 		_ = json.NewEncoder(w).Encode(api.StoreProbe{PutURL: link, GetURL: link, DeleteURL: link, MaxBytes: 1000})
+	case r.Method == http.MethodPut && s.cuts > 0:
+		s.cuts--
+		panic(http.ErrAbortHandler)
 	case r.Method == http.MethodPut:
 		data, _ := io.ReadAll(r.Body)
 		s.objects["object"] = string(data)
@@ -188,6 +192,8 @@ func TestDoctorReportsEachConnectionProblemWithAHint(t *testing.T) {
 		joinsAllSame bool // the agent joins despite the problem
 	}{
 		"all well":            {stand: &stand{}, token: "tm_a_b", check: "store", want: statusOK, words: "written, read back and deleted", joinsAllSame: true},
+		"one cut upload":      {stand: &stand{cuts: 1}, token: "tm_a_b", check: "store", want: statusOK, words: "written", joinsAllSame: true},
+		"all uploads cut":     {stand: &stand{cuts: 100}, token: "tm_a_b", check: "store", want: statusFailed, words: "PUT"},
 		"unreachable store":   {stand: &stand{store: gone}, token: "tm_a_b", check: "store", want: statusFailed, words: "--s3-public-endpoint"},
 		"corrupting store":    {stand: &stand{corrupt: true}, token: "tm_a_b", check: "store", want: statusFailed, words: "the object changed in the store"},
 		"bad token":           {stand: &stand{probe: 401}, token: "tm_a_b", check: "store", want: statusFailed, words: "token create"},
