@@ -53,7 +53,7 @@ func (m members) has(pid int) (process, bool) {
 		if err != nil || p.start < m.start || pid == m.shim || pid == os.Getpid() {
 			return p, false
 		}
-		if m.isParent(p.parent) || m.stray != nil && m.stray(p) {
+		if m.isParent(p.parent) || m.stray != nil && !p.exited && m.stray(p) {
 			return p, true
 		}
 		if now, err := readProcess(pid); err != nil || now.parent == p.parent {
@@ -100,7 +100,8 @@ func (f family) threads() (n int) {
 // signal sends a signal to all members, and reports whether it is certain that there were none.
 //
 // A process that forks and exits all the time is never where a list of processes says. So after the
-// list, signal follows the PIDs that the kernel has given out since, until it has caught up.
+// list, signal follows the PIDs that the kernel has given out since, until it has caught up. It looks
+// at the newest first, because on a busy machine the older ones are gone before it gets to them.
 func (f family) signal(s unix.Signal) (none bool) {
 	none = true
 	last := lastPID()
@@ -115,9 +116,11 @@ func (f family) signal(s unix.Signal) (none bool) {
 		if now <= last {
 			return none && now == last // otherwise the numbers have wrapped around
 		}
-		for pids = pids[:0]; last < now; last++ {
-			pids = append(pids, last+1)
+		pids = pids[:0]
+		for pid := now; pid > last; pid-- {
+			pids = append(pids, pid)
 		}
+		last = now
 	}
 	return false
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"regexp"
 	"strconv"
 
 	"golang.org/x/sys/unix"
@@ -21,11 +20,17 @@ var markLimits = []int{unix.RLIMIT_LOCKS, unix.RLIMIT_RTTIME}
 
 const markValue = 1 << 62
 
-var finiteMark = regexp.MustCompile(`(?m)^Max (file locks|realtime timeout) +\S+ +\d`)
-
+// isMarked must be fast: it races with processes that fork and exit all the time.
 func isMarked(pid int) (bool, error) {
 	data, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/limits")
-	return len(finiteMark.FindAll(data, -1)) == len(markLimits), err
+	for _, name := range []string{"Max file locks", "Max realtime timeout"} {
+		_, rest, _ := bytes.Cut(data, []byte(name))
+		line, _, _ := bytes.Cut(rest, []byte("\n"))
+		if limits := bytes.Fields(line); len(limits) < 2 || string(limits[1]) == "unlimited" { // soft, hard
+			return false, err
+		}
+	}
+	return true, err
 }
 
 // hasNoShim reports whether a process has the mark, but neither a shim nor a marked process as its
