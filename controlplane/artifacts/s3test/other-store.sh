@@ -30,16 +30,21 @@ api_bind_addr = "$address"
 s3_region = "us-east-1"
 EOT
   if [[ ! -d $data/meta ]]; then
-    {
-      until garage status || ! kill -0 $$; do sleep 0.1; done
-      garage layout assign --zone lab --capacity 1T "$(garage node id --quiet | cut -c 1-16)"
-      garage layout apply --version 1
-      garage key import --yes -n tunemesh "$access" "$secret"
-      for bucket in backups datasets models checkpoints artifacts; do
-        garage bucket create $bucket
-        garage bucket allow --read --write $bucket --key tunemesh
-      done
-    } > /dev/null 2>&1 &
+    # Without the S3 port, so that no test sees a half-finished setup.
+    grep -v api_bind_addr "$GARAGE_CONFIG_FILE" > "$data/setup.toml"
+    garage --config "$data/setup.toml" server &
+    setup=$!
+    trap 'kill $setup' EXIT
+    until garage status > /dev/null 2>&1; do sleep 0.1; done
+    garage layout assign --zone lab --capacity 1T "$(garage node id --quiet | cut -c 1-16)"
+    garage layout apply --version 1
+    garage key import --yes -n tunemesh "$access" "$secret"
+    for bucket in datasets models checkpoints artifacts backups; do
+      garage bucket create $bucket
+      garage bucket allow --read --write $bucket --key tunemesh
+    done
+    kill $setup
+    wait $setup || true
   fi
   exec garage server
   ;;
