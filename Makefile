@@ -56,7 +56,7 @@ bench: ## run benchmarks (BENCH=regexp, PKG=./..., COUNT=1); benchstat reads ben
 
 .PHONY: base-model
 base-model: ## train the bundled base model again (15 minutes on 2 cores)
-	go run ./models/recipe
+	go run ./tools/pretrain/recipe
 
 .PHONY: ui
 ui: ## build the web UI into ui/dist, which the binary embeds (needs node and npm)
@@ -64,7 +64,7 @@ ui: ## build the web UI into ui/dist, which the binary embeds (needs node and np
 
 .PHONY: dist
 dist: ## write a release for all platforms into dist/ (KEY=FILE signs it, TARGETS="linux/amd64" builds less)
-	go run ./release/dist $(if $(KEY),-key '$(KEY)') $(if $(TARGETS),-targets '$(TARGETS)')
+	go run ./tools/dist $(if $(KEY),-key '$(KEY)') $(if $(TARGETS),-targets '$(TARGETS)')
 
 # Podman or Docker, whichever is there.
 ENGINE  ?= $(shell command -v podman >/dev/null && echo podman || echo docker)

@@ -15,9 +15,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/assistant"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/cli/format"
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/internal/assistant"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // adviser is the part of the API for the assistant. *client.Client implements it.
@@ -210,7 +211,7 @@ func (c *call) printSuggestion(a api.ConfigAdvice) error {
 	}
 	f.add("Precision", a.Precision)
 	if a.MemoryBytes > 0 {
-		f.add("Memory", format.Memory(a.MemoryBytes))
+		f.add("Memory", human.Memory(a.MemoryBytes))
 	}
 	if a.Time != nil {
 		f.add("Time", expected(*a.Time))

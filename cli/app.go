@@ -17,8 +17,8 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/client"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/cli/format"
-	"github.com/tunemesh/tunemesh/contract"
 )
 
 // Options configures the client commands. The zero value is right for the real

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 func (a *app) artifactCommand() *cobra.Command {
@@ -45,7 +45,7 @@ func (a *app) artifactList() *cobra.Command {
 				empty:   "The job has no artifacts yet.",
 				columns: []table.Column{{Title: "STAGE", Shrink: 8}, {Title: "NAME", Shrink: 16, Keep: true}, {Title: "SIZE", Right: true}, {Title: "STORED AT", Shrink: 20, Middle: true}},
 				row: func(a api.StageArtifact) []string {
-					return []string{a.Stage, a.Name, format.Bytes(a.Size), a.Bucket + "/" + a.Key}
+					return []string{a.Stage, a.Name, human.Bytes(a.Size), a.Bucket + "/" + a.Key}
 				},
 			}.print(c, list, err)
 		}, jobKind)),
@@ -142,7 +142,7 @@ func (c *call) fetch(f fetch) error {
 		return printList(c, wanted)
 	}
 	for i, a := range wanted {
-		fmt.Fprintf(c.out, "%s  %s\n", paths[i], format.Bytes(a.Size))
+		fmt.Fprintf(c.out, "%s  %s\n", paths[i], human.Bytes(a.Size))
 	}
 	return nil
 }
@@ -219,7 +219,7 @@ func (a *app) completeArtifacts() cobra.CompletionFunc {
 			list, err := m.Artifacts(ctx, args[0])
 			var out []string
 			for _, a := range list {
-				out = append(out, a.Name+"\t"+a.Stage+" "+format.Bytes(a.Size))
+				out = append(out, a.Name+"\t"+a.Stage+" "+human.Bytes(a.Size))
 			}
 			return out, err
 		}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/transfer"
-	"github.com/tunemesh/tunemesh/atomicfile"
-	"github.com/tunemesh/tunemesh/cli/format"
+	"github.com/tunemesh/tunemesh/internal/atomicfile"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // fetchAll downloads artifacts to their paths. Either all files appear or none, since
@@ -26,7 +26,7 @@ func (c *call) fetchAll(wanted []api.StageArtifact, paths []string) error {
 				all += a.Size
 			}
 			return &failure{code: ExitInternal, cause: err,
-				title: fmt.Sprintf("the disk is full: %s needs %s, all files together %s", clip(a.Name), format.Bytes(a.Size), format.Bytes(all)),
+				title: fmt.Sprintf("the disk is full: %s needs %s, all files together %s", clip(a.Name), human.Bytes(a.Size), human.Bytes(all)),
 				hint:  "free some space, or choose a folder on another disk with -o; no files were kept"}
 		}
 		if err != nil {

@@ -14,8 +14,8 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/client"
-	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // auditMesh is the part of the API for the audit log. *client.Client implements it.
@@ -252,7 +252,7 @@ func entries(n int) string {
 	if n == 1 {
 		return "1 entry"
 	}
-	return format.Count(int64(n)) + " entries"
+	return human.Count(int64(n)) + " entries"
 }
 
 func (c *call) printVerified(last api.AuditEntry, faults []string) {

@@ -12,6 +12,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // backupMesh is the part of the API for backups. *client.Client implements it.
@@ -84,7 +85,7 @@ With --json: api.Backup.`,
 }
 
 func backupText(b api.Backup) string {
-	return fmt.Sprintf("Made backup %s: %s, in the %s.", b.Name, format.Bytes(b.Bytes), strings.Join(b.Places, " and the "))
+	return fmt.Sprintf("Made backup %s: %s, in the %s.", b.Name, human.Bytes(b.Bytes), strings.Join(b.Places, " and the "))
 }
 
 func (a *app) backupList() *cobra.Command {
@@ -114,7 +115,7 @@ func (c *call) printBackups(list api.Backups) error {
 	} else {
 		t := table.Table{Columns: []table.Column{{Title: "NAME"}, {Title: "TAKEN"}, {Title: "SIZE", Right: true}, {Title: "STORED IN"}}}
 		for _, b := range list.Items {
-			t.Row(b.Name, c.when(b.TakenAt), format.Bytes(b.Bytes), strings.Join(b.Places, ", "))
+			t.Row(b.Name, c.when(b.TakenAt), human.Bytes(b.Bytes), strings.Join(b.Places, ", "))
 		}
 		if err := c.table(&t); err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/format"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // ThrowAway is an empty mesh on this machine that Stop deletes.
@@ -212,8 +213,8 @@ func (c *call) printDrill(d drill) error {
 	} else {
 		f := facts{c: c}
 		f.add("Backup", fmt.Sprintf("%s, taken %s", d.Backup, c.when(d.TakenAt)))
-		f.add("Restored", "into a throw-away mesh in "+format.Seconds(d.Seconds))
-		f.add("Found", strings.Join([]string{format.Plural(d.Jobs, "job"), format.Plural(d.Datasets, "dataset"), format.Plural(d.Models, "model"), format.Plural(d.Nodes, "node"), format.Plural(len(d.Tokens), "token") + tokenNames(d.Tokens)}, ", "))
+		f.add("Restored", "into a throw-away mesh in "+human.Seconds(d.Seconds))
+		f.add("Found", strings.Join([]string{human.Plural(d.Jobs, "job"), human.Plural(d.Datasets, "dataset"), human.Plural(d.Models, "model"), human.Plural(d.Nodes, "node"), human.Plural(len(d.Tokens), "token") + tokenNames(d.Tokens)}, ", "))
 		f.add("Files", drillFilesText(d))
 		f.print()
 		for _, m := range d.Missing[:min(len(d.Missing), 10)] {

@@ -15,6 +15,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/snapshot/sealed"
 	"github.com/tunemesh/tunemesh/cli/format"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 func (a *app) backupSchedule() *cobra.Command {
@@ -238,11 +239,11 @@ func (c *call) printSchedule(s api.BackupStatus) error {
 	f.add("Encrypted for", strings.Join(s.Schedule.Recipients, ", "))
 	last := "none yet"
 	if s.Last != nil {
-		last = fmt.Sprintf("%s, %s", s.Last.Name, format.Bytes(s.Last.Bytes))
+		last = fmt.Sprintf("%s, %s", s.Last.Name, human.Bytes(s.Last.Bytes))
 	}
 	f.add("Last backup", last)
 	if s.NextAt != nil && s.Failure == "" {
-		f.add("Next backup", "in "+format.Duration(s.NextAt.Sub(c.Now())))
+		f.add("Next backup", "in "+human.Duration(s.NextAt.Sub(c.Now())))
 	}
 	f.add("Failure", s.Failure)
 	f.print()
@@ -255,10 +256,10 @@ func keepText(s api.BackupSchedule) string {
 	}
 	text := "all of the last 24 hours"
 	if s.KeepDays > 0 {
-		text += ", one a day for " + format.Plural(s.KeepDays, "day")
+		text += ", one a day for " + human.Plural(s.KeepDays, "day")
 	}
 	if s.KeepWeeks > 0 {
-		text += ", one a week for " + format.Plural(s.KeepWeeks, "week")
+		text += ", one a week for " + human.Plural(s.KeepWeeks, "week")
 	}
 	return text
 }

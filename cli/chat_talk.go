@@ -12,6 +12,7 @@ import (
 	"unicode"
 
 	"github.com/tunemesh/tunemesh/cli/format"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // talk is a conversation with one or two models.
@@ -128,10 +129,10 @@ func (t *talk) note(a Answer) {
 		fmt.Fprintln(t.c.err, format.Indent("", t.c.Screen(t.c.err).Style.Faint("("+text+")"), t.c.Screen(t.c.err).Width))
 	}
 	if a.Forgotten > 0 {
-		say(fmt.Sprintf("the conversation is longer than the model's context: it no longer saw the first %s", format.Plural(a.Forgotten, "message")))
+		say(fmt.Sprintf("the conversation is longer than the model's context: it no longer saw the first %s", human.Plural(a.Forgotten, "message")))
 	}
 	if a.CutOff {
-		say(fmt.Sprintf("cut off after %s; see --max-tokens", format.Plural(a.Tokens, "token")))
+		say(fmt.Sprintf("cut off after %s; see --max-tokens", human.Plural(a.Tokens, "token")))
 	}
 }
 

@@ -7,8 +7,9 @@ import (
 	"path/filepath"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/cli/format"
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // checkUpload tells what a job with default settings would make of a file, and reports whether it
@@ -108,7 +109,7 @@ func (c *call) reportData(p *contract.Preview, err error) error {
 
 // found describes a dataset in one line.
 func found(p *contract.Preview) string {
-	return fmt.Sprintf("%s, %s rows, task %s (%s)", p.Format, format.Count(p.Rows), p.Task, p.TaskWhy)
+	return fmt.Sprintf("%s, %s rows, task %s (%s)", p.Format, human.Count(p.Rows), p.Task, p.TaskWhy)
 }
 
 // notes prints the warnings of a preview.

@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 func (a *app) checkpointCommand() *cobra.Command {
@@ -56,7 +56,7 @@ func (a *app) checkpointList() *cobra.Command {
 				empty:   "This job has no checkpoints.",
 				columns: []table.Column{{Title: "NAME", Shrink: 12}, {Title: "STAGE"}, {Title: "SIZE", Right: true}, {Title: "AGE", Right: true}},
 				row: func(k jobCheckpoint) []string {
-					return []string{k.Name, k.Stage, format.Bytes(size(k.Files)), format.Age(k.CreatedAt, c.Now())}
+					return []string{k.Name, k.Stage, human.Bytes(size(k.Files)), human.Age(k.CreatedAt, c.Now())}
 				},
 			}.print(c, list, nil)
 		}, jobKind)),

@@ -16,8 +16,8 @@ import (
 	"testing"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/cli"
-	"github.com/tunemesh/tunemesh/contract"
 	"github.com/tunemesh/tunemesh/test/freeport"
 )
 

@@ -11,6 +11,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // clusterMesh is the part of the API for servers, tokens and joining. *client.Client
@@ -174,7 +175,7 @@ With --json: the remaining servers, an array of api.Peer.`,
 			if c.json {
 				return printList(c, list)
 			}
-			fmt.Fprintf(c.out, "Removed %s. The cluster has %s left.\n", clip(c.args[0]), format.Plural(len(list), "server"))
+			fmt.Fprintf(c.out, "Removed %s. The cluster has %s left.\n", clip(c.args[0]), human.Plural(len(list), "server"))
 			return nil
 		}),
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // Recoverer reads the data folder of a stopped server. With do, it makes that server
@@ -89,7 +90,7 @@ func (c *call) printRecovery(r Recovery) error {
 	f := facts{c: c}
 	f.add("Server", r.Server.Name+" ("+r.Server.ID+")")
 	f.add("Last entry", fmt.Sprintf("term %d, index %d", r.LastTerm, r.LastIndex))
-	f.add("Contents", fmt.Sprintf("%s, %s, %s", format.Plural(r.OpenJobs, "unfinished job"), format.Plural(r.Attempts, "running attempt"), format.Plural(r.Datasets, "dataset")))
+	f.add("Contents", fmt.Sprintf("%s, %s, %s", human.Plural(r.OpenJobs, "unfinished job"), human.Plural(r.Attempts, "running attempt"), human.Plural(r.Datasets, "dataset")))
 	f.print()
 	fmt.Fprintln(c.out, "\nUnreachable servers")
 	t := table.Table{Columns: []table.Column{{Title: "NAME", Shrink: 8}, {Title: "ID"}, {Title: "VOTER"}, {Title: "URL", Shrink: 16}}}

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/cli/format"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // settings is the JSON output of the command.
@@ -186,9 +186,9 @@ func describeLimits(l api.RateLimits) string {
 func describeRetention(r api.Retention) string {
 	switch {
 	case r.Days > 0 && r.Jobs > 0:
-		return fmt.Sprintf("the newest %d that have ended, for up to %s", r.Jobs, format.Plural(r.Days, "day"))
+		return fmt.Sprintf("the newest %d that have ended, for up to %s", r.Jobs, human.Plural(r.Days, "day"))
 	case r.Days > 0:
-		return "for " + format.Plural(r.Days, "day") + " after they have ended"
+		return "for " + human.Plural(r.Days, "day") + " after they have ended"
 	case r.Jobs > 0:
 		return fmt.Sprintf("the newest %d that have ended", r.Jobs)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 func (a *app) datasetCommand() *cobra.Command {
@@ -75,7 +76,7 @@ With --json: the dataset (api.Dataset).`,
 			if c.json {
 				return c.printJSON(d)
 			}
-			fmt.Fprintf(c.out, "%s  %s  %s\n", d.ID, format.Bytes(d.Size), format.Clean(d.Name))
+			fmt.Fprintf(c.out, "%s  %s  %s\n", d.ID, human.Bytes(d.Size), format.Clean(d.Name))
 			if usable {
 				fmt.Fprintf(c.err, "Next: tunemesh job submit --dataset %s --watch\n", d.ID)
 			} else {
@@ -102,7 +103,7 @@ func (a *app) datasetList() *cobra.Command {
 				empty:   "No datasets yet. Upload one: tunemesh dataset upload FILE",
 				columns: []table.Column{{Title: "ID"}, {Title: "NAME", Shrink: 12}, {Title: "FORMAT"}, {Title: "SIZE", Right: true}, {Title: "BY", Shrink: 8}, {Title: "AGE", Right: true}},
 				row: func(d api.Dataset) []string {
-					return []string{d.ID, d.Name, d.Format, format.Bytes(d.Size), d.Owner.Name, format.Age(d.CreatedAt, c.Now())}
+					return []string{d.ID, d.Name, d.Format, human.Bytes(d.Size), d.Owner.Name, human.Age(d.CreatedAt, c.Now())}
 				},
 				home: func(d api.Dataset) string { return d.Workspace },
 			}.print(c, list, err)
@@ -131,7 +132,7 @@ func (a *app) datasetShow() *cobra.Command {
 			f.add("Name", d.Name)
 			f.add("Workspace", d.Workspace)
 			f.add("Format", d.Format)
-			f.add("Size", fmt.Sprintf("%s (%s bytes)", format.Bytes(d.Size), format.Count(d.Size)))
+			f.add("Size", fmt.Sprintf("%s (%s bytes)", human.Bytes(d.Size), human.Count(d.Size)))
 			f.add("SHA-256", d.SHA256)
 			f.add("Stored at", api.BucketDatasets+"/"+d.Key)
 			f.add("Uploaded", c.when(d.CreatedAt)+by(d.Owner.Name))
@@ -167,7 +168,7 @@ func (c *call) when(t time.Time) string {
 	if t.IsZero() {
 		return "-"
 	}
-	return t.In(c.location()).Format("2006-01-02 15:04:05 MST") + " (" + format.Age(t, c.Now()) + " ago)"
+	return t.In(c.location()).Format("2006-01-02 15:04:05 MST") + " (" + human.Age(t, c.Now()) + " ago)"
 }
 
 func datasetIDs(ctx context.Context, m Mesh, _ []string) ([]string, error) {

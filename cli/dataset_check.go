@@ -9,6 +9,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 func (a *app) datasetCheck() *cobra.Command {
@@ -54,7 +55,7 @@ func (c *call) printCheck(check api.DatasetCheck) error {
 	f := facts{c: c}
 	f.add("Dataset", check.DatasetID)
 	f.add("Task", strings.TrimSpace(check.Task+"  "+check.TaskReason))
-	f.add("Rows", fmt.Sprintf("%s, of which a job uses %s", format.Count(check.Rows), format.Count(check.Samples)))
+	f.add("Rows", fmt.Sprintf("%s, of which a job uses %s", human.Count(check.Rows), human.Count(check.Samples)))
 	f.print()
 	for _, fault := range check.Faults {
 		fmt.Fprintln(c.out, c.scr.Style.Bad(format.Indent("Error: ", format.Clean(fault.Message), c.scr.Width)))

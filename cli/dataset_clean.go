@@ -12,9 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tunemesh/tunemesh/assistant"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/cli/format"
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/internal/assistant"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 func (a *app) datasetClean() *cobra.Command {
@@ -96,7 +97,7 @@ func (c *call) clean(accept, output string) error {
 	if err := writeCopy(output, clean); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.out, "Wrote %s with %s.\n", output, format.Plural(len(accepted), "change"))
+	fmt.Fprintf(c.out, "Wrote %s with %s.\n", output, human.Plural(len(accepted), "change"))
 	return nil
 }
 
@@ -170,7 +171,7 @@ func chosen(c *call, list []assistant.Proposal, accept string) ([]assistant.Prop
 func (c *call) askEach(list []assistant.Proposal) (accepted []assistant.Proposal, err error) {
 	in := bufio.NewScanner(c.cmd.InOrStdin())
 	all := map[string]bool{} // by rule: whether to accept the rest
-	fmt.Fprintf(c.out, "%s. For each: y accept, n keep the row, a accept all of this kind, s skip this kind, q end.\n", format.Plural(len(list), "proposal"))
+	fmt.Fprintf(c.out, "%s. For each: y accept, n keep the row, a accept all of this kind, s skip this kind, q end.\n", human.Plural(len(list), "proposal"))
 	for i, p := range list {
 		if take, decided := all[p.Rule]; decided {
 			if take {

@@ -16,8 +16,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/cli/format"
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // Previewer reads a file as a job would and describes the result.
@@ -219,7 +220,7 @@ func (c *call) previewModel(name, dir string) (string, error) {
 
 func (c *call) showPreview(p *contract.Preview) {
 	for _, s := range p.Shown {
-		head := fmt.Sprintf("Row %d (%s): %s, %d trained on", s.Row, s.Split, format.Plural(s.Tokens, "token"), s.LossTokens)
+		head := fmt.Sprintf("Row %d (%s): %s, %d trained on", s.Row, s.Split, human.Plural(s.Tokens, "token"), s.LossTokens)
 		if s.CutOff {
 			head += ", too long"
 		}
@@ -243,13 +244,13 @@ func (c *call) showPreview(p *contract.Preview) {
 	}
 	f.add("Template", p.Template)
 	if len(p.Labels) > 0 {
-		f.add("Labels", format.Count(int64(len(p.Labels))))
+		f.add("Labels", human.Count(int64(len(p.Labels))))
 	}
 	of := "of"
 	if p.Samples > p.Rows { // long texts are divided
 		of = "from"
 	}
-	f.add("Samples", fmt.Sprintf("%s %s %s rows", format.Count(p.Samples), of, format.Count(p.Rows)))
+	f.add("Samples", fmt.Sprintf("%s %s %s rows", human.Count(p.Samples), of, human.Count(p.Rows)))
 	if p.Samples > 0 {
 		about := ""
 		if p.Estimated {
@@ -259,20 +260,20 @@ func (c *call) showPreview(p *contract.Preview) {
 		if p.Task == "preference" {
 			each = "%s, %s a row on average, %s at most with one answer"
 		}
-		f.add("Tokens", about+fmt.Sprintf(each, format.Count(p.Tokens), format.Count(p.Tokens/p.Samples), format.Count(int64(p.MaxTokens))))
-		f.add("Trained on", about+fmt.Sprintf("%s tokens, %s", format.Count(p.LossTokens), format.Percent(float64(p.LossTokens)/float64(max(p.Tokens, 1)))))
+		f.add("Tokens", about+fmt.Sprintf(each, human.Count(p.Tokens), human.Count(p.Tokens/p.Samples), human.Count(int64(p.MaxTokens))))
+		f.add("Trained on", about+fmt.Sprintf("%s tokens, %s", human.Count(p.LossTokens), human.Percent(float64(p.LossTokens)/float64(max(p.Tokens, 1)))))
 	}
 	limit := "no limit"
 	if p.TokenLimit > 0 {
-		limit = format.Count(int64(p.TokenLimit)) + " tokens"
+		limit = human.Count(int64(p.TokenLimit)) + " tokens"
 	}
-	cut := fmt.Sprintf("%s of %s rows (limit: %s)", format.Count(p.CutOff), format.Count(p.Rows), limit)
+	cut := fmt.Sprintf("%s of %s rows (limit: %s)", human.Count(p.CutOff), human.Count(p.Rows), limit)
 	if len(p.Longest) > 0 {
-		cut += fmt.Sprintf("; row %d has %s", p.Longest[0].Row, format.Count(int64(p.Longest[0].Tokens)))
+		cut += fmt.Sprintf("; row %d has %s", p.Longest[0].Row, human.Count(int64(p.Longest[0].Tokens)))
 	}
 	f.add("Too long", cut)
 	if p.NothingLearned > 0 {
-		f.add("No training tokens", fmt.Sprintf("%s rows", format.Count(p.NothingLearned)))
+		f.add("No training tokens", fmt.Sprintf("%s rows", human.Count(p.NothingLearned)))
 	}
 	f.print()
 	c.notes(p)
@@ -293,7 +294,7 @@ func shorten(text string) string {
 		return text
 	}
 	end := len(r) - longestPiece/4
-	return fmt.Sprintf("%s\n(%s more characters)\n%s", string(r[:longestPiece/2]), format.Count(int64(end-longestPiece/2)), string(r[end:]))
+	return fmt.Sprintf("%s\n(%s more characters)\n%s", string(r[:longestPiece/2]), human.Count(int64(end-longestPiece/2)), string(r[end:]))
 }
 
 // marked returns a sample's text with the parts trained on in green or in brackets.

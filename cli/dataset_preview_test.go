@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/cli"
-	"github.com/tunemesh/tunemesh/contract"
 )
 
 // fakePreview returns the file's text as a sample, and its own input as the instruction.

@@ -12,9 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tunemesh/tunemesh/assistant"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/cli/format"
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/internal/assistant"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // defaultNamesModel has the MIT license, and found 93 % of the names in the news texts of CoNLL-2003.
@@ -107,7 +108,7 @@ func (c *call) showRedaction(output string, done assistant.Redaction) {
 	for _, kind := range slices.Sorted(maps.Keys(done.Counts)) {
 		counts = append(counts, fmt.Sprintf("%d %s", done.Counts[kind], strings.ReplaceAll(kind, "_", " ")))
 	}
-	fmt.Fprintf(c.out, "Wrote %s. Replaced in %s: %s.\n", output, format.Plural(done.Rows, "row"), cmp.Or(strings.Join(counts, ", "), "nothing"))
+	fmt.Fprintf(c.out, "Wrote %s. Replaced in %s: %s.\n", output, human.Plural(done.Rows, "row"), cmp.Or(strings.Join(counts, ", "), "nothing"))
 	often := slices.SortedFunc(maps.Keys(done.Names), func(a, b string) int {
 		return cmp.Or(done.Names[b]-done.Names[a], strings.Compare(a, b))
 	})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/format"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // Deleter is the part of the API that deletes things.
@@ -56,10 +57,10 @@ func (c *call) printDeletion(d api.Deletion) error {
 		what = "checkpoints of job " + clip(d.ID)
 	}
 	if n := len(d.Jobs); n > 0 {
-		what += " and " + format.Plural(n, "job")
+		what += " and " + human.Plural(n, "job")
 	}
 	if d.DryRun {
-		fmt.Fprintf(c.out, "Would delete %s: %s, %s freed.\n", what, format.Plural(int(d.Files), "file"), format.Bytes(d.Bytes))
+		fmt.Fprintf(c.out, "Would delete %s: %s, %s freed.\n", what, human.Plural(int(d.Files), "file"), human.Bytes(d.Bytes))
 		for _, j := range d.Dependents {
 			fmt.Fprintf(c.out, "  used by job %s  %s  %s\n", j.JobID, j.State, format.Clean(j.Name))
 		}
@@ -69,7 +70,7 @@ func (c *call) printDeletion(d api.Deletion) error {
 		fmt.Fprintf(c.out, "Deleted %s. The files are still being removed.\n", what)
 		return nil
 	}
-	fmt.Fprintf(c.out, "Deleted %s: %s, %s freed.\n", what, format.Plural(int(d.Files), "file"), format.Bytes(d.Bytes))
+	fmt.Fprintf(c.out, "Deleted %s: %s, %s freed.\n", what, human.Plural(int(d.Files), "file"), human.Bytes(d.Bytes))
 	return nil
 }
 

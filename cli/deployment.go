@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // Deployer is the part of the API that serves models.
@@ -90,7 +90,7 @@ func (a *app) deploymentList() *cobra.Command {
 				empty:   "No deployments. Create one with: tunemesh deployment create MODEL",
 				columns: []table.Column{{Title: "ID"}, {Title: "MODELS", Shrink: 12}, {Title: "STATE", Paint: c.scr.Style.State}, {Title: "REASON", Shrink: 12}, {Title: "AGE", Right: true}},
 				row: func(d api.Deployment) []string {
-					return []string{d.ID, strings.Join(d.Models, ", "), string(d.State), d.Reason, format.Age(d.CreatedAt, c.Now())}
+					return []string{d.ID, strings.Join(d.Models, ", "), string(d.State), d.Reason, human.Age(d.CreatedAt, c.Now())}
 				},
 			}.print(c, list, err)
 		}),

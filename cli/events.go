@@ -12,6 +12,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/cli/format"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 func (a *app) eventsCommand() *cobra.Command {
@@ -75,7 +76,7 @@ func (p *changePrinter) print(change api.Change) error {
 	case change.Node != nil:
 		what, text = change.Node.Name, status(*change.Node)
 	case change.Dataset != nil:
-		what, text = change.Dataset.Name, "uploaded, "+format.Bytes(change.Dataset.Size)
+		what, text = change.Dataset.Name, "uploaded, "+human.Bytes(change.Dataset.Size)
 	case change.Model != nil:
 		what, text = change.Model.Name, "added"
 	case len(change.Events) > 0:
@@ -124,10 +125,10 @@ func progressText(e api.Event) string {
 		parts = append(parts, fmt.Sprintf("step %d", *e.Step))
 	}
 	if e.Loss != nil {
-		parts = append(parts, "loss "+format.Measure(*e.Loss))
+		parts = append(parts, "loss "+human.Measure(*e.Loss))
 	}
 	if e.EvalLoss != nil {
-		parts = append(parts, "validation loss "+format.Measure(*e.EvalLoss))
+		parts = append(parts, "validation loss "+human.Measure(*e.EvalLoss))
 	}
 	if len(parts) == 0 && e.Progress != nil {
 		parts = append(parts, fmt.Sprintf("%d of %d %s", e.Progress.Done, e.Progress.Total, e.Progress.Unit))

@@ -23,7 +23,7 @@ import (
 	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/cli"
 	"github.com/tunemesh/tunemesh/cli/format"
-	"github.com/tunemesh/tunemesh/results"
+	"github.com/tunemesh/tunemesh/internal/results"
 )
 
 // The time of all tests, and ids of realistic length.

@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 func (a *app) gcCommand() *cobra.Command {
@@ -78,7 +78,7 @@ With --json: api.Garbage.`,
 // printGarbage prints what was removed, or what the command again would remove.
 func (c *call) printGarbage(g api.Garbage, again string) error {
 	if g.UnknownFiles > 0 {
-		defer fmt.Fprintf(c.err, "%s of unknown jobs stay (%s): they may belong to another mesh, or to a backup.\n", format.Plural(int(g.UnknownFiles), "file"), format.Bytes(g.UnknownBytes))
+		defer fmt.Fprintf(c.err, "%s of unknown jobs stay (%s): they may belong to another mesh, or to a backup.\n", human.Plural(int(g.UnknownFiles), "file"), human.Bytes(g.UnknownBytes))
 	}
 	if len(g.Items) == 0 {
 		fmt.Fprintln(c.out, "Nothing to remove.")
@@ -86,15 +86,15 @@ func (c *call) printGarbage(g api.Garbage, again string) error {
 	}
 	t := table.Table{Columns: []table.Column{{Title: "WHAT"}, {Title: "ID"}, {Title: "WHY", Shrink: 16}, {Title: "FILES", Right: true}, {Title: "SIZE", Right: true}}}
 	for _, i := range g.Items {
-		t.Row(i.Kind, i.ID, i.Reason, format.Count(i.Files), format.Bytes(i.Bytes))
+		t.Row(i.Kind, i.ID, i.Reason, human.Count(i.Files), human.Bytes(i.Bytes))
 	}
 	if err := c.table(&t); err != nil {
 		return err
 	}
 	if again != "" {
-		fmt.Fprintf(c.err, "Free %s: %s\n", format.Bytes(g.Bytes), again)
+		fmt.Fprintf(c.err, "Free %s: %s\n", human.Bytes(g.Bytes), again)
 		return nil
 	}
-	fmt.Fprintf(c.out, "Removed %s, %s freed.\n", format.Plural(int(g.Files), "file"), format.Bytes(g.Bytes))
+	fmt.Fprintf(c.out, "Removed %s, %s freed.\n", human.Plural(int(g.Files), "file"), human.Bytes(g.Bytes))
 	return nil
 }

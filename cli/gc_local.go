@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/cli/format"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // downloadsKeptFor is how long downloads stay on this machine after their last use.
@@ -54,7 +54,7 @@ func (c *call) oldDownloads(f localFlags, remove bool) (items []api.GarbageItem,
 			case "hub":
 				item.ID = strings.ReplaceAll(e.Name(), "--", "/")
 			}
-			item.Reason += ", not used for " + format.Plural(int(idle/(24*time.Hour)), "day")
+			item.Reason += ", not used for " + human.Plural(int(idle/(24*time.Hour)), "day")
 			if remove {
 				if err := os.RemoveAll(path); err != nil {
 					return items, err

@@ -15,6 +15,7 @@ import (
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
 	"github.com/tunemesh/tunemesh/cli/view"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 func (a *app) jobCommand() *cobra.Command {
@@ -66,12 +67,12 @@ func (a *app) jobList() *cobra.Command {
 				empty:   empty,
 				columns: []table.Column{{Title: "ID"}, {Title: "NAME", Shrink: 7}, {Title: "STATE", Paint: c.scr.Style.State}, {Title: "DATASET", Shrink: 8, Keep: true}, {Title: "MODEL", Shrink: 6, Keep: true}, {Title: "TIME", Right: true}, {Title: "AGE", Right: true}},
 				row: func(j api.JobSummary) []string {
-					return []string{j.ID, j.Name, string(j.State), cmp.Or(j.DatasetName, j.DatasetID), j.Model, format.Span(j.StartedAt, j.FinishedAt, c.Now()), format.Age(j.CreatedAt, c.Now())}
+					return []string{j.ID, j.Name, string(j.State), cmp.Or(j.DatasetName, j.DatasetID), j.Model, human.Span(j.StartedAt, j.FinishedAt, c.Now()), human.Age(j.CreatedAt, c.Now())}
 				},
 				home: func(j api.JobSummary) string { return j.Workspace },
 			}.print(c, list, err)
 			if err == nil && hidden > 0 && !c.json {
-				fmt.Fprintf(c.err, "%s not shown; use --limit 0 to show all.\n", format.Plural(hidden, "older job"))
+				fmt.Fprintf(c.err, "%s not shown; use --limit 0 to show all.\n", human.Plural(hidden, "older job"))
 			}
 			return err
 		}),
@@ -184,7 +185,7 @@ func (c *call) printDeadLetter(d api.DeadLetter, events int) {
 	f := facts{c: c}
 	f.add("Job", d.JobID)
 	f.add("Stage", d.Stage)
-	f.add("Failed", fmt.Sprintf("%s after %s, on node %s", c.when(d.CreatedAt), format.Plural(d.Tries, "attempt"), d.NodeID))
+	f.add("Failed", fmt.Sprintf("%s after %s, on node %s", c.when(d.CreatedAt), human.Plural(d.Tries, "attempt"), d.NodeID))
 	f.add("Class", d.Error.Class)
 	f.print()
 	c.lines(view.ErrorLines(d.Error, c.scr.Width, c.scr.Style))
@@ -197,7 +198,7 @@ func (c *call) printDeadLetter(d api.DeadLetter, events int) {
 	for _, e := range d.Events {
 		lines := view.LogLines(e, c.scr.Style, c.location(), c.scr.Width-2, true)
 		if cut := len(lines) - maxEventLines; cut > 0 {
-			more := fmt.Sprintf("… %s more: tunemesh job logs %s", format.Plural(cut, "line"), d.JobID)
+			more := fmt.Sprintf("… %s more: tunemesh job logs %s", human.Plural(cut, "line"), d.JobID)
 			lines = slices.Concat(lines[:maxEventLines/2], []string{c.scr.Style.Faint(more)}, lines[len(lines)-maxEventLines/2:])
 		}
 		for _, line := range lines {

@@ -12,6 +12,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/view"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 func (a *app) jobMetrics() *cobra.Command {
@@ -107,7 +108,7 @@ func (c *call) printCurves(jobs []string, curves []api.Curve) {
 				continue
 			}
 			end := len(line.Values) - 1
-			ends := fmt.Sprintf("%s -> %s after %s", format.Measure(line.Values[0]), format.Measure(line.Values[end]), format.Plural(int(line.Steps[end]), "step"))
+			ends := fmt.Sprintf("%s -> %s after %s", human.Measure(line.Values[0]), human.Measure(line.Values[end]), human.Plural(int(line.Steps[end]), "step"))
 			room := max(min(c.scr.Width-format.Width(ends)-8, 60), 1)
 			width := max(int(int64(room)*line.Steps[end]/last), 1)
 			values := make([]float64, max(width, len(line.Values))) // short curves are stretched

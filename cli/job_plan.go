@@ -6,8 +6,8 @@ import (
 	"os"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // plan shows what a job would do. It does not upload a file, but reads it here to check it and to
@@ -70,7 +70,7 @@ func (c *call) planned(model string, stage api.StagePlan) error {
 	f.add("Model", model)
 	f.add("Engine", stage.Engine)
 	if stage.MemoryBytes > 0 {
-		f.add("Memory", format.Memory(stage.MemoryBytes))
+		f.add("Memory", human.Memory(stage.MemoryBytes))
 	}
 	if stage.Time != nil {
 		f.add("Time", expected(*stage.Time))
@@ -90,7 +90,7 @@ func (c *call) planned(model string, stage api.StagePlan) error {
 	open.print()
 	memory := table.Table{Columns: []table.Column{{Title: "MEMORY FOR"}, {Title: "SIZE", Right: true}}}
 	for _, part := range stage.Memory {
-		memory.Row(part.Name, format.Memory(part.Bytes))
+		memory.Row(part.Name, human.Memory(part.Bytes))
 	}
 	nodes := table.Table{Columns: []table.Column{{Title: "NODE"}, {Title: "CAN RUN IT"}, {Title: "DEVICE OR REASON"}}}
 	for _, n := range stage.Nodes {

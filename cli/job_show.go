@@ -14,6 +14,7 @@ import (
 	"github.com/tunemesh/tunemesh/cli/summary"
 	"github.com/tunemesh/tunemesh/cli/table"
 	"github.com/tunemesh/tunemesh/cli/view"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 func (a *app) jobShow() *cobra.Command {
@@ -90,7 +91,7 @@ func (c *call) printJob(job api.JobDetail) {
 	f.add("Config", string(job.Config))
 	f.add("Submitted", c.when(job.CreatedAt)+by(job.Owner.Name))
 	if job.StartedAt != nil {
-		f.add("Time", format.Span(job.StartedAt, job.FinishedAt, c.Now()))
+		f.add("Time", human.Span(job.StartedAt, job.FinishedAt, c.Now()))
 	}
 	f.print()
 	fmt.Fprintln(c.out)
@@ -109,7 +110,7 @@ func (c *call) printStages(job api.JobDetail) error {
 		if n := len(s.Checkpoints); n > 0 {
 			checkpoints = fmt.Sprintf("%d, last %s", n, s.Checkpoints[n-1].Name)
 		}
-		t.Row(s.Name, string(s.State), attempt, s.NodeID, format.Span(s.StartedAt, s.FinishedAt, c.Now()), artifacts, checkpoints)
+		t.Row(s.Name, string(s.State), attempt, s.NodeID, human.Span(s.StartedAt, s.FinishedAt, c.Now()), artifacts, checkpoints)
 	}
 	return c.table(&t)
 }
@@ -139,7 +140,7 @@ func (c *call) printErrors(job api.JobDetail) {
 		if s.State != api.StageFailed {
 			what = "failed earlier"
 		}
-		fmt.Fprintf(c.out, "\n%s\n", c.scr.Style.Bold(fmt.Sprintf("Stage %s %s (%s, %s)", s.Name, what, format.Plural(max(s.Tries, 1), "attempt"), s.Error.Class)))
+		fmt.Fprintf(c.out, "\n%s\n", c.scr.Style.Bold(fmt.Sprintf("Stage %s %s (%s, %s)", s.Name, what, human.Plural(max(s.Tries, 1), "attempt"), s.Error.Class)))
 		for _, line := range view.ErrorLines(*s.Error, c.scr.Width-2, c.scr.Style) {
 			fmt.Fprintln(c.out, "  "+line)
 		}

@@ -14,8 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/cli/format"
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // submission holds the flags of job submit.
@@ -163,7 +164,7 @@ func (c *call) submit(s submission) error {
 			return err
 		}
 		if !c.json {
-			fmt.Fprintf(c.err, "Uploaded %s as %s (%s)\n", format.Clean(d.Name), d.ID, format.Bytes(d.Size))
+			fmt.Fprintf(c.err, "Uploaded %s as %s (%s)\n", format.Clean(d.Name), d.ID, human.Bytes(d.Size))
 		}
 		spec.DatasetID = d.ID
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/cli/format"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // countingTime is how long a dry run may count tokens. Beyond that, the number is estimated from
@@ -70,11 +70,11 @@ func (c *call) measure(spec api.JobSpec) (data *api.PlanData, refused, err error
 
 // expected describes the expected duration of a training and how sure it is.
 func expected(t api.PlanTime) string {
-	span := func(seconds float64) string { return format.Duration(time.Duration(seconds * float64(time.Second))) }
+	span := func(seconds float64) string { return human.Duration(time.Duration(seconds * float64(time.Second))) }
 	cost := ""
 	if t.GPUHours > 0 {
 		cost = fmt.Sprintf(", %.1f GPU-hours", max(t.GPUHours, 0.1))
 	}
 	return fmt.Sprintf("about %s of training (%s to %s)%s: %s tokens at %s a second, %s", span(t.Seconds), span(t.AtLeast), span(t.AtMost), cost,
-		format.Count(t.Tokens), format.Count(int64(t.TokensPerSec)), t.Basis)
+		human.Count(t.Tokens), human.Count(int64(t.TokensPerSec)), t.Basis)
 }

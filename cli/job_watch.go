@@ -13,6 +13,7 @@ import (
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/summary"
 	"github.com/tunemesh/tunemesh/cli/view"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 func (a *app) jobWatch() *cobra.Command {
@@ -73,7 +74,7 @@ func (c *call) verdict(job api.JobDetail) error {
 	next := []string{"Details: tunemesh job show " + job.ID}
 	for _, s := range job.Stages {
 		if s.Error != nil && s.State == api.StageFailed {
-			fmt.Fprintf(c.out, "Stage %s failed after %s:\n", s.Name, format.Plural(max(s.Tries, 1), "attempt"))
+			fmt.Fprintf(c.out, "Stage %s failed after %s:\n", s.Name, human.Plural(max(s.Tries, 1), "attempt"))
 			c.lines(view.ErrorLines(*s.Error, c.scr.Width, c.scr.Style))
 			next = append(next, nextSteps(*s.Error, job.ID)...)
 			explained = true

@@ -4,8 +4,8 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/tunemesh/tunemesh/cli/format"
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // ggufPrefix matches the type of the file that a metric of the export is about.
@@ -22,7 +22,7 @@ var metricTitles = map[string]string{
 // metricText formats a stage's metric for people: Q4_K_M same top token 99.8 %.
 func metricText(name string, value float64) string {
 	if name == "bytes" {
-		return "size " + format.Bytes(int64(value))
+		return "size " + human.Bytes(int64(value))
 	}
 	about := ""
 	if file := ggufPrefix.FindString(name); file != "" {
@@ -45,7 +45,7 @@ func metricText(name string, value float64) string {
 		}
 	}
 	if metric.Percent || name == "same_top" {
-		return about + title + " " + format.Percent(value)
+		return about + title + " " + human.Percent(value)
 	}
-	return about + title + " " + format.Number(value)
+	return about + title + " " + human.Number(value)
 }

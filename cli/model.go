@@ -10,6 +10,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 func (a *app) modelCommand() *cobra.Command {
@@ -47,7 +48,7 @@ func (a *app) modelList() *cobra.Command {
 				empty:   "No base models yet.",
 				columns: []table.Column{{Title: "NAME", Shrink: 16}, {Title: "ARCHITECTURE", Shrink: 12}, {Title: "PARAMETERS", Right: true}, {Title: "SIZE", Right: true}, {Title: "LICENSE", Shrink: 8}, {Title: "AGE", Right: true}},
 				row: func(m api.Model) []string {
-					return []string{m.Name, m.Architecture, parameters(m), format.Bytes(size(m.Files)), m.License, format.Age(m.CreatedAt, c.Now())}
+					return []string{m.Name, m.Architecture, parameters(m), human.Bytes(size(m.Files)), m.License, human.Age(m.CreatedAt, c.Now())}
 				},
 			}.print(c, list, err)
 		}),
@@ -66,7 +67,7 @@ func (c *call) tunedModels() error {
 			if r := m.Tuned.Result; r != nil && r.Text != "" {
 				result = r.Title + " " + r.Text
 			}
-			return []string{m.Tuned.JobID, m.Tuned.JobName, m.Tuned.Base, strings.Join(m.Tuned.Formats, ", "), format.Bytes(m.Tuned.Size), result, format.Age(m.CreatedAt, c.Now())}
+			return []string{m.Tuned.JobID, m.Tuned.JobName, m.Tuned.Base, strings.Join(m.Tuned.Formats, ", "), human.Bytes(m.Tuned.Size), result, human.Age(m.CreatedAt, c.Now())}
 		},
 	}.print(c, list, err)
 }
@@ -75,7 +76,7 @@ func parameters(m api.Model) string {
 	if m.Parameters <= 0 {
 		return ""
 	}
-	return format.Short(m.Parameters)
+	return human.Short(m.Parameters)
 }
 
 func size(files []api.Artifact) int64 {
@@ -106,7 +107,7 @@ func (a *app) modelShow() *cobra.Command {
 			f.add("Model", m.Name)
 			f.add("Architecture", m.Architecture)
 			if m.Parameters > 0 {
-				f.add("Parameters", format.Count(m.Parameters))
+				f.add("Parameters", human.Count(m.Parameters))
 			}
 			f.add("License", m.License)
 			f.add("Source", m.Source)
@@ -116,7 +117,7 @@ func (a *app) modelShow() *cobra.Command {
 			fmt.Fprintln(c.out)
 			t := table.Table{Columns: []table.Column{{Title: "FILE", Shrink: 16}, {Title: "SIZE", Right: true}, {Title: "STORED AT", Shrink: 20, Middle: true}}}
 			for _, file := range m.Files {
-				t.Row(file.Name, format.Bytes(file.Size), file.Bucket+"/"+file.Key)
+				t.Row(file.Name, human.Bytes(file.Size), file.Bucket+"/"+file.Key)
 			}
 			return c.table(&t)
 		}, modelKind)),

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/atomicfile"
-	"github.com/tunemesh/tunemesh/cli/format"
+	"github.com/tunemesh/tunemesh/internal/atomicfile"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 func (a *app) modelGet() *cobra.Command {
@@ -47,7 +47,7 @@ With --json: an array of api.Artifact, the files.`,
 			if c.json {
 				return printList(c, files)
 			}
-			fmt.Fprintf(c.out, "%s  %s in %s\n", dir, format.Bytes(size(files)), format.Plural(len(files), "file"))
+			fmt.Fprintf(c.out, "%s  %s in %s\n", dir, human.Bytes(size(files)), human.Plural(len(files), "file"))
 			return nil
 		}, modelKind)),
 	}
@@ -71,7 +71,7 @@ func (c *call) fetchFolder(name string, files []api.Artifact, dir string) error 
 	err = c.fetchParts(bar, files, part)
 	bar.end()
 	if diskFull(err) {
-		return &failure{code: ExitInternal, cause: err, title: fmt.Sprintf("the disk is full: %s needs %s", clip(name), format.Bytes(size(files))),
+		return &failure{code: ExitInternal, cause: err, title: fmt.Sprintf("the disk is full: %s needs %s", clip(name), human.Bytes(size(files))),
 			hint: fmt.Sprintf("free some space and run the command again, which continues; the finished files are in %s", part)}
 	}
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/format"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // Importer reads a model from any supported source and writes it to OutDir in the mesh's
@@ -261,13 +262,13 @@ func (c *call) showImported(m Imported, name string) {
 	f.add("Model", name)
 	f.add("Source", m.Source)
 	f.add("Architecture", m.Architecture)
-	f.add("Parameters", format.Count(m.Parameters))
+	f.add("Parameters", human.Count(m.Parameters))
 	numbers := m.DType
 	if m.SourceDType != m.DType {
 		numbers += ", from " + m.SourceDType
 	}
 	f.add("Number format", numbers)
-	f.add("Context", format.Count(int64(m.Context))+" tokens")
+	f.add("Context", human.Count(int64(m.Context))+" tokens")
 	f.add("Tokenizer", m.Tokenizer)
 	f.add("Template", m.Template)
 	f.add("License", m.License)
@@ -275,7 +276,7 @@ func (c *call) showImported(m Imported, name string) {
 	for _, file := range m.Files {
 		sum += file.Size
 	}
-	f.add("Size", fmt.Sprintf("%s in %s", format.Bytes(sum), format.Plural(len(m.Files), "file")))
+	f.add("Size", fmt.Sprintf("%s in %s", human.Bytes(sum), human.Plural(len(m.Files), "file")))
 	for _, n := range m.Notes {
 		f.add("Note", n)
 	}

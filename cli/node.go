@@ -12,6 +12,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 func (a *app) nodeCommand() *cobra.Command {
@@ -41,7 +42,7 @@ func (a *app) nodeList() *cobra.Command {
 				empty:   "No nodes yet. To add one, see: tunemesh nodeagent --help",
 				columns: []table.Column{{Title: "ID"}, {Title: "NAME", Shrink: 8}, {Title: "STATUS", Paint: c.scr.Style.State}, {Title: "CPU", Right: true}, {Title: "MEMORY", Right: true}, {Title: "GPUS", Shrink: 8}, {Title: "ENGINES", Shrink: 7}, {Title: "RUNNING", Right: true}, {Title: "SEEN", Right: true}},
 				row: func(n api.Node) []string {
-					return []string{n.ID, n.Name, status(n), fmt.Sprint(n.Capability.CPU.Cores), format.Memory(n.Capability.MemoryBytes), gpus(n.Capability.GPUs), engines(n.Capability), fmt.Sprint(n.Running), seen(c, n)}
+					return []string{n.ID, n.Name, status(n), fmt.Sprint(n.Capability.CPU.Cores), human.Memory(n.Capability.MemoryBytes), gpus(n.Capability.GPUs), engines(n.Capability), fmt.Sprint(n.Running), seen(c, n)}
 				},
 			}.print(c, list, err)
 		}),
@@ -62,7 +63,7 @@ func seen(c *call, n api.Node) string {
 	if n.LastSeen == nil {
 		return "-"
 	}
-	return format.Age(*n.LastSeen, c.Now())
+	return human.Age(*n.LastSeen, c.Now())
 }
 
 // gpus formats GPUs as "2 x NVIDIA RTX 4090".
@@ -133,16 +134,16 @@ func (c *call) printNode(n api.Node) {
 		f.add("Last seen", c.when(*n.LastSeen))
 	}
 	f.add("Joined", c.when(n.CreatedAt))
-	f.add("Running", format.Plural(n.Running, "attempt"))
+	f.add("Running", human.Plural(n.Running, "attempt"))
 	f.add("Labels", labels(n.Labels))
 	f.add("Only for", strings.Join(n.Workspaces, ", "))
 	f.add("Agent", strings.TrimSpace(n.Version+fmt.Sprintf(" (protocol %d)", n.Protocol)))
 	f.add("System", strings.TrimSpace(k.OS+"/"+k.Arch+"  "+k.Hostname))
-	f.add("CPU", strings.TrimSpace(fmt.Sprintf("%s  %s", format.Plural(k.CPU.Cores, "core"), k.CPU.Model)))
+	f.add("CPU", strings.TrimSpace(fmt.Sprintf("%s  %s", human.Plural(k.CPU.Cores, "core"), k.CPU.Model)))
 	f.add("CPU features", strings.Join(k.CPU.Features, " "))
-	f.add("Memory", format.Memory(k.MemoryBytes))
+	f.add("Memory", human.Memory(k.MemoryBytes))
 	if k.DiskBytes > 0 {
-		f.add("Disk free", format.Bytes(k.DiskBytes))
+		f.add("Disk free", human.Bytes(k.DiskBytes))
 	}
 	if len(k.GPUs) == 0 {
 		f.add("GPUs", "none")
@@ -162,9 +163,9 @@ func (c *call) printNode(n api.Node) {
 
 func gpuText(g api.GPU) string {
 	parts := []string{g.Name, g.Kind}
-	memory := format.Memory(g.MemoryBytes)
+	memory := human.Memory(g.MemoryBytes)
 	if g.MemoryFreeBytes > 0 {
-		memory = format.Memory(g.MemoryFreeBytes) + " of " + memory + " free"
+		memory = human.Memory(g.MemoryFreeBytes) + " of " + memory + " free"
 	}
 	parts = append(parts, memory)
 	if g.ComputeCapability != "" {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/format"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 const (
@@ -77,7 +78,7 @@ func (c *call) drain(o drainOptions) error {
 	case o.wait:
 		fmt.Fprintf(c.out, "%s is drained: nothing runs on it.\n", who)
 	default:
-		fmt.Fprintf(c.out, "%s is draining: %s still running.\n", who, format.Plural(n.Running, "attempt"))
+		fmt.Fprintf(c.out, "%s is draining: %s still running.\n", who, human.Plural(n.Running, "attempt"))
 	}
 	return nil
 }
@@ -96,7 +97,7 @@ func (c *call) awaitIdle(n api.Node, timeout time.Duration) (api.Node, error) {
 	tick := time.NewTicker(drainPoll)
 	defer tick.Stop()
 	for n.Running > 0 {
-		line := fmt.Sprintf("%s is draining: %s still running", who, format.Plural(n.Running, "attempt"))
+		line := fmt.Sprintf("%s is draining: %s still running", who, human.Plural(n.Running, "attempt"))
 		switch {
 		case silent:
 			line = "the mesh does not answer; retrying"
@@ -132,7 +133,7 @@ func (c *call) awaitIdle(n api.Node, timeout time.Duration) (api.Node, error) {
 
 // stopped returns the error for a wait that ended early. The node keeps draining.
 func (c *call) stopped(ctx context.Context, who string, n api.Node) error {
-	left := format.Plural(n.Running, "attempt")
+	left := human.Plural(n.Running, "attempt")
 	undo := "to stop draining, run `tunemesh node drain " + n.ID + " --undo`"
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return &failure{code: ExitJobFailed, title: fmt.Sprintf("timed out; %s is still running %s and keeps draining", who, left), hint: undo, cause: ctx.Err()}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/format"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // kind is a kind of thing that users can name by its id, its name, or a unique start of either.
@@ -34,13 +35,13 @@ var (
 	jobKind = kind{what: "job", full: regexp.MustCompile(`^job_[0-9A-Z]{26}$`), list: func(c *call) ([]named, error) {
 		list, err := c.mesh.Jobs(c.ctx)
 		return each(list, func(j api.JobSummary) named {
-			return named{j.ID, j.Name, fmt.Sprintf("%s, submitted %s ago", j.State, format.Age(j.CreatedAt, c.Now()))}
+			return named{j.ID, j.Name, fmt.Sprintf("%s, submitted %s ago", j.State, human.Age(j.CreatedAt, c.Now()))}
 		}), err
 	}}
 	datasetKind = kind{what: "dataset", full: datasetID, list: func(c *call) ([]named, error) {
 		list, err := c.mesh.Datasets(c.ctx)
 		return each(list, func(d api.Dataset) named {
-			return named{d.ID, d.Name, fmt.Sprintf("%s, uploaded %s ago", format.Bytes(d.Size), format.Age(d.CreatedAt, c.Now()))}
+			return named{d.ID, d.Name, fmt.Sprintf("%s, uploaded %s ago", human.Bytes(d.Size), human.Age(d.CreatedAt, c.Now()))}
 		}), err
 	}}
 	nodeKind = kind{what: "node", full: regexp.MustCompile(`^node_[0-9a-f]{12}$`), list: func(c *call) ([]named, error) {
@@ -124,7 +125,7 @@ func (c *call) find(k kind, word string) (string, error) {
 }
 
 func ambiguous(k kind, word string, found []named) error {
-	f := &failure{code: ExitUsage, title: fmt.Sprintf("%q can mean %s", clip(word), format.Plural(len(found), k.what)), hint: "write more of the name, or the id"}
+	f := &failure{code: ExitUsage, title: fmt.Sprintf("%q can mean %s", clip(word), human.Plural(len(found), k.what)), hint: "write more of the name, or the id"}
 	for _, n := range found[:min(len(found), mostCandidates)] {
 		f.fields = append(f.fields, api.FieldError{Field: n.id, Message: strings.TrimPrefix(format.Cut(format.Clean(n.name), 40)+", "+n.note, ", ")})
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/view"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // show presents a watched job.
@@ -93,7 +94,7 @@ func (s *plainShow) tick(*view.State) error { return nil }
 func (s *plainShow) end(st *view.State) error {
 	line := fmt.Sprintf("job %s %s", st.Job.ID, st.Job.State)
 	if st.Job.StartedAt != nil {
-		line += " after " + format.Span(st.Job.StartedAt, st.Job.FinishedAt, s.o.Now())
+		line += " after " + human.Span(st.Job.StartedAt, st.Job.FinishedAt, s.o.Now())
 	}
 	return s.write([]string{line})
 }

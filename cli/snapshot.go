@@ -18,9 +18,9 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/api/snapshot"
-	"github.com/tunemesh/tunemesh/atomicfile"
-	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
+	"github.com/tunemesh/tunemesh/internal/atomicfile"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // snapshots is the part of the API for snapshots. client.Client implements it.
@@ -203,7 +203,7 @@ func (c *call) confirmTokens(p api.RestorePreview) error {
 	}
 	nodes := ""
 	if p.Nodes > 0 {
-		nodes = ", and " + format.Plural(p.Nodes, "node") + " can connect again"
+		nodes = ", and " + human.Plural(p.Nodes, "node") + " can connect again"
 	}
 	fmt.Fprintf(c.err, "These tokens become valid again%s:\n\n", nodes)
 	t := table.Table{Columns: []table.Column{{Title: "ID"}, {Title: "NAME", Shrink: 8}, {Title: "ROLE"}, {Title: "CREATED"}}}
@@ -232,7 +232,7 @@ func (c *call) showSnapshot(s snapshot.Summary, done string) error {
 		return c.printJSON(s)
 	}
 	fmt.Fprintf(c.out, "Raft index %d, term %d, taken %s by server %s (%s), %s unpacked\nstate SHA-256 %s\n\n",
-		s.Index, s.Term, s.TakenAt.In(c.location()).Format(time.DateTime), s.Server, s.Program, format.Bytes(s.Bytes), s.SHA256)
+		s.Index, s.Term, s.TakenAt.In(c.location()).Format(time.DateTime), s.Server, s.Program, human.Bytes(s.Bytes), s.SHA256)
 	t := table.Table{Columns: []table.Column{{Title: "TABLE"}, {Title: "ROWS", Right: true}}}
 	for _, name := range slices.Sorted(maps.Keys(s.Rows)) {
 		t.Row(name, fmt.Sprint(s.Rows[name]))

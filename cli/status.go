@@ -15,6 +15,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 func (a *app) statusCommand() *cobra.Command {
@@ -99,7 +100,7 @@ func (c *call) printServers(s api.Status) error {
 			role = "joining"
 		}
 		if server.Disk != nil {
-			free = format.Bytes(server.Disk.FreeBytes) + " of " + format.Bytes(server.Disk.TotalBytes)
+			free = human.Bytes(server.Disk.FreeBytes) + " of " + human.Bytes(server.Disk.TotalBytes)
 		}
 		if server.CertificateEnds != nil {
 			until = "until " + server.CertificateEnds.In(c.location()).Format(time.DateOnly)
@@ -131,7 +132,7 @@ func nodesLine(nodes []api.NodeSummary) string {
 func queueLine(q api.QueueStatus, now time.Time) string {
 	line := fmt.Sprintf("%d running, %d waiting", q.Running, q.Waiting)
 	if q.OldestSince != nil {
-		line += " (the oldest for " + format.Duration(now.Sub(*q.OldestSince)) + ")"
+		line += " (the oldest for " + human.Duration(now.Sub(*q.OldestSince)) + ")"
 	}
 	if q.DeadLetters > 0 {
 		line += fmt.Sprintf(", %d failed (tunemesh job dead-letters)", q.DeadLetters)
@@ -166,7 +167,7 @@ func storeLine(s api.Status) string {
 		bytes, objects = bytes+b.Bytes, objects+b.Objects
 	}
 	if len(s.Buckets) > 0 {
-		line += fmt.Sprintf("; %s in %s files", format.Bytes(bytes), format.Count(objects))
+		line += fmt.Sprintf("; %s in %s files", human.Bytes(bytes), human.Count(objects))
 	}
 	return line
 }
@@ -187,7 +188,7 @@ func (c *call) backupLine(b api.BackupStatus) string {
 	case b.Last == nil:
 		line += "; none yet"
 	default:
-		line += fmt.Sprintf("; last %s, %s, in the %s", ago(b.Last.TakenAt, c.Now()), format.Bytes(b.Last.Bytes), strings.Join(b.Last.Places, " and the "))
+		line += fmt.Sprintf("; last %s, %s, in the %s", ago(b.Last.TakenAt, c.Now()), human.Bytes(b.Last.Bytes), strings.Join(b.Last.Places, " and the "))
 	}
 	if b.Failure != "" {
 		line += "; failing"
@@ -199,7 +200,7 @@ func ago(t, now time.Time) string {
 	if now.Sub(t) < time.Second {
 		return "just now"
 	}
-	return format.Age(t, now) + " ago"
+	return human.Age(t, now) + " ago"
 }
 
 // shortDuration formats 24h0m0s as 24h.

@@ -14,6 +14,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 func (a *app) tokenCommand() *cobra.Command {
@@ -188,12 +189,12 @@ func (a *app) tokenList() *cobra.Command {
 						used = fmt.Sprintf("%d of %d", len(token.UsedBy), token.MaxUses)
 					}
 					if !token.ExpiresAt.IsZero() {
-						expires = "in " + format.Duration(token.ExpiresAt.Sub(c.Now()).Round(time.Minute))
+						expires = "in " + human.Duration(token.ExpiresAt.Sub(c.Now()).Round(time.Minute))
 						if token.Expired(c.Now()) {
 							expires = "expired"
 						}
 					}
-					return []string{token.ID, token.Name, string(token.Role), used, expires, format.Age(token.CreatedAt, c.Now())}
+					return []string{token.ID, token.Name, string(token.Role), used, expires, human.Age(token.CreatedAt, c.Now())}
 				},
 			}.print(c, list, err)
 		}),

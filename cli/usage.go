@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
 	"github.com/tunemesh/tunemesh/cli/view"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // Usage is the part of the API that shows how the mesh is used.
@@ -42,10 +42,10 @@ With --json: an array of api.StorageUse.`,
 			t := table.Table{Columns: []table.Column{{Title: "KIND"}, {Title: "FILES", Right: true}, {Title: "SIZE", Right: true}}}
 			total := api.StorageUse{Kind: "total"}
 			for _, u := range list {
-				t.Row(strings.ReplaceAll(u.Kind, "_", " "), format.Count(u.Files), format.Bytes(u.Bytes))
+				t.Row(strings.ReplaceAll(u.Kind, "_", " "), human.Count(u.Files), human.Bytes(u.Bytes))
 				total.Files, total.Bytes = total.Files+u.Files, total.Bytes+u.Bytes
 			}
-			t.Row(total.Kind, format.Count(total.Files), format.Bytes(total.Bytes))
+			t.Row(total.Kind, human.Count(total.Files), human.Bytes(total.Bytes))
 			return c.table(&t)
 		}),
 	}
@@ -71,12 +71,12 @@ func (a *app) nodeAttempts() *cobra.Command {
 						if a.FinishedAt != nil {
 							end = *a.FinishedAt
 						}
-						took = format.Duration(end.Sub(*a.StartedAt))
+						took = human.Duration(end.Sub(*a.StartedAt))
 					}
 					if a.Error != nil {
 						fault = a.Error.Message
 					}
-					return []string{cmp.Or(a.JobName, a.JobID), a.Stage, string(a.State), format.Age(a.PlacedAt, c.Now()), took, fault}
+					return []string{cmp.Or(a.JobName, a.JobID), a.Stage, string(a.State), human.Age(a.PlacedAt, c.Now()), took, fault}
 				},
 			}.print(c, list, err)
 		}, nodeKind)),
@@ -130,7 +130,7 @@ func (c *call) printLoad(list []api.LoadSample) {
 	if len(gpu) > 0 {
 		f.add("GPU", fmt.Sprintf("%s  %.0f %%", view.SparklineFrom(gpu, width, 0, 100), gpu[len(gpu)-1]))
 	}
-	f.add("Memory free", fmt.Sprintf("%s  %s", view.Sparkline(memory, width), format.Memory(last.MemoryFreeBytes)))
+	f.add("Memory free", fmt.Sprintf("%s  %s", view.Sparkline(memory, width), human.Memory(last.MemoryFreeBytes)))
 	f.add("From", c.when(list[0].At))
 	f.print()
 }

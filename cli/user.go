@@ -10,8 +10,8 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/client"
-	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 func (a *app) userCommand() *cobra.Command {
@@ -114,7 +114,7 @@ func (a *app) userList() *cobra.Command {
 			return listing[api.User]{
 				columns: []table.Column{{Title: "EMAIL", Shrink: 12}, {Title: "NAME", Shrink: 8}, {Title: "ROLE"}, {Title: "STATUS"}, {Title: "LAST SIGN-IN", Right: true}},
 				row: func(u api.User) []string {
-					return []string{emailOf(u), u.Name, roleOf(u), statusOf(u), format.Age(u.SignedInAt, c.Now())}
+					return []string{emailOf(u), u.Name, roleOf(u), statusOf(u), human.Age(u.SignedInAt, c.Now())}
 				},
 			}.print(c, list, err)
 		}),

@@ -12,6 +12,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // workspaceMesh is the part of the API that manages workspaces.
@@ -90,7 +91,7 @@ func usedOf(w api.WorkspaceInfo) (jobs, gpuHours, storage string) {
 	u, q := w.Use, w.Quota
 	return of(fmt.Sprint(u.RunningJobs), fmt.Sprint(q.RunningJobs), q.RunningJobs > 0),
 		of(fmt.Sprintf("%.1f", u.GPUHours), fmt.Sprintf("%g", q.GPUHours), q.GPUHours > 0),
-		of(format.Bytes(u.StorageBytes), format.Bytes(q.StorageBytes), q.StorageBytes > 0)
+		of(human.Bytes(u.StorageBytes), human.Bytes(q.StorageBytes), q.StorageBytes > 0)
 }
 
 func (a *app) workspaceShow() *cobra.Command {
@@ -119,7 +120,7 @@ func (c *call) printWorkspace(w api.WorkspaceInfo, err error) error {
 	f := facts{c: c}
 	f.add("Workspace", w.Name)
 	f.add("You are", string(w.Role))
-	f.add("Contains", strings.Join([]string{format.Plural(w.Contents.Jobs, "job"), format.Plural(w.Contents.Datasets, "dataset"), format.Plural(w.Contents.Models, "private model")}, ", "))
+	f.add("Contains", strings.Join([]string{human.Plural(w.Contents.Jobs, "job"), human.Plural(w.Contents.Datasets, "dataset"), human.Plural(w.Contents.Models, "private model")}, ", "))
 	f.add("Jobs running", jobs)
 	f.add("GPU-hours this month", gpus)
 	f.add("Storage", storage)
@@ -171,7 +172,7 @@ func (q *quotaFlags) change(c *cobra.Command) (api.QuotaChange, error) {
 	return out, nil
 }
 
-// parseSize reads a size with a decimal or binary unit, as format.Bytes and format.Memory write them.
+// parseSize reads a size with a decimal or binary unit, as human.Bytes and human.Memory write them.
 func parseSize(text string) (int64, bool) {
 	text = strings.ToUpper(strings.ReplaceAll(text, " ", ""))
 	at := strings.IndexFunc(text, func(r rune) bool { return (r < '0' || r > '9') && r != '.' })

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/failpoint"
+	"github.com/tunemesh/tunemesh/internal/failpoint"
 )
 
 // bootstrap forms one cluster from servers started with --bootstrap-expect N.

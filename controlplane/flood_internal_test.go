@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/tunemesh/tunemesh/connlimit"
 	"github.com/tunemesh/tunemesh/controlplane/trust"
+	"github.com/tunemesh/tunemesh/internal/connlimit"
 	"github.com/tunemesh/tunemesh/test/memnet"
 )
 

@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/tunemesh/tunemesh/connlimit"
 	"github.com/tunemesh/tunemesh/controlplane/trust"
+	"github.com/tunemesh/tunemesh/internal/connlimit"
 )
 
 // handshakeTimeout is long enough for a lost packet on a slow line.

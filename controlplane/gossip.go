@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/mesh"
+	"github.com/tunemesh/tunemesh/internal/mesh"
 )
 
 // openGossip joins the gossip, so that agents and other servers can find this one. address is where

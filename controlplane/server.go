@@ -19,7 +19,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/connlimit"
 	"github.com/tunemesh/tunemesh/controlplane/artifacts"
 	"github.com/tunemesh/tunemesh/controlplane/audit"
 	"github.com/tunemesh/tunemesh/controlplane/backup"
@@ -33,7 +32,8 @@ import (
 	"github.com/tunemesh/tunemesh/controlplane/state"
 	"github.com/tunemesh/tunemesh/controlplane/trust"
 	"github.com/tunemesh/tunemesh/controlplane/wording"
-	"github.com/tunemesh/tunemesh/mesh"
+	"github.com/tunemesh/tunemesh/internal/connlimit"
+	"github.com/tunemesh/tunemesh/internal/mesh"
 )
 
 // Server is one server of the control plane.

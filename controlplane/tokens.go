@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/atomicfile"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 	"github.com/tunemesh/tunemesh/controlplane/trust"
+	"github.com/tunemesh/tunemesh/internal/atomicfile"
 )
 
 // AdminTokenPath returns the file that contains the administrator's token on an initial server.

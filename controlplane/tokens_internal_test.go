@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/tunemesh/tunemesh/atomicfile/powercut"
+	"github.com/tunemesh/tunemesh/internal/atomicfile/powercut"
 )
 
 // A server that forgets its promise or its id could split the cluster.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/transfer"
-	"github.com/tunemesh/tunemesh/failpoint"
+	"github.com/tunemesh/tunemesh/internal/failpoint"
 	"github.com/tunemesh/tunemesh/nodeagent/cache"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
 	"github.com/tunemesh/tunemesh/nodeagent/stagefile"

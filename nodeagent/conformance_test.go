@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/nodeagent"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher/remote"
 )

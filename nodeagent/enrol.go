@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/atomicfile"
+	"github.com/tunemesh/tunemesh/internal/atomicfile"
 )
 
 // Membership is what a node stores about the mesh that it joined. With it and its key, the node

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/contract"
-	"github.com/tunemesh/tunemesh/failpoint"
+	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/failpoint"
+	"github.com/tunemesh/tunemesh/internal/tracing"
 	"github.com/tunemesh/tunemesh/nodeagent/capability"
-	"github.com/tunemesh/tunemesh/tracing"
 )
 
 // sharedEnv are those that a stage gets too if the isolation of stages is off.

@@ -13,8 +13,8 @@ import (
 	"sync"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/contract"
-	"github.com/tunemesh/tunemesh/failpoint"
+	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/failpoint"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
 	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )

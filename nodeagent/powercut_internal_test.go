@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/atomicfile/powercut"
+	"github.com/tunemesh/tunemesh/internal/atomicfile/powercut"
 )
 
 // Without its fence, a checkpoint folder looks older than the uploaded checkpoint and is

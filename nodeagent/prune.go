@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tunemesh/tunemesh/atomicfile"
+	"github.com/tunemesh/tunemesh/internal/atomicfile"
 	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 

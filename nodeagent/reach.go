@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 // systemFolders hold programs, libraries and what they need to run. A stage may read them.

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/contract"
-	"github.com/tunemesh/tunemesh/failpoint"
+	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/failpoint"
+	"github.com/tunemesh/tunemesh/internal/tracing"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
 	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
-	"github.com/tunemesh/tunemesh/tracing"
 )
 
 // reason is why the agent stops an attempt.

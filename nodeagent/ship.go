@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/failpoint"
+	"github.com/tunemesh/tunemesh/internal/failpoint"
 	"github.com/tunemesh/tunemesh/nodeagent/spool"
 )
 

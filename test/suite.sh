@@ -63,8 +63,8 @@ clusters) #     stages on a real Nomad and a real Kubernetes API server; the Hel
     grep -E '^(ok|FAIL)|^ {0,4}--- |_test\.go:'
   ;;
 chaos) #        real processes in network namespaces, with minutes of faults (needs root, ip, nft, redis-server)
-  go vet -tags chaos ./failpoint ./controlplane ./controlplane/consensus
-  run -tags chaos ./failpoint
+  go vet -tags chaos ./internal/failpoint ./controlplane ./controlplane/consensus
+  run -tags chaos ./internal/failpoint
   TUNEMESH_CHAOS=1 TUNEMESH_CHAOS_TAG=1 TUNEMESH_CHAOS_FAULTS=${TUNEMESH_CHAOS_FAULTS:-40} TUNEMESH_CHAOS_MINUTES=${TUNEMESH_CHAOS_MINUTES:-1} \
     TUNEMESH_CHAOS_KILLS=${TUNEMESH_CHAOS_KILLS:-3} TUNEMESH_CHAOS_RESTARTS=${TUNEMESH_CHAOS_RESTARTS:-4} \
     run -timeout 30m -parallel 4 -v -run "${RUN:-$chaos_storms}" ./test/chaos

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // artifacts lists the stored files, one line per folder.
@@ -45,7 +45,7 @@ func (p *printer) artifacts(job api.JobDetail, list []api.StageArtifact) {
 		if f.files == 1 {
 			place += f.what
 		}
-		t.Row(f.stage, format.Count(int64(f.files)), format.Bytes(f.size), place)
+		t.Row(f.stage, human.Count(int64(f.files)), human.Bytes(f.size), place)
 	}
 	p.table(&t)
 	if p.o.Ending {

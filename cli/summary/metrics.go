@@ -6,10 +6,11 @@ import (
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
-	"github.com/tunemesh/tunemesh/contract"
-	"github.com/tunemesh/tunemesh/results"
+	"github.com/tunemesh/tunemesh/internal/human"
+	"github.com/tunemesh/tunemesh/internal/results"
 )
 
 // verdict prints the evaluation's conclusion.
@@ -35,7 +36,7 @@ func (p *printer) metrics(job api.JobDetail) {
 	if !ok {
 		return
 	}
-	rows, title := e.Table(), "Results on "+format.Plural(e.TestSamples, e.Sample())
+	rows, title := e.Table(), "Results on "+human.Plural(e.TestSamples, e.Sample())
 	if len(e.Comparisons) == 0 {
 		rows = plain(e)
 	} else {

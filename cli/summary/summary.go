@@ -12,7 +12,8 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
-	"github.com/tunemesh/tunemesh/results"
+	"github.com/tunemesh/tunemesh/internal/human"
+	"github.com/tunemesh/tunemesh/internal/results"
 )
 
 // Options configures the output. The zero value means texts of 100 columns, whole tables and no
@@ -87,7 +88,7 @@ func (p *printer) headline(job api.JobDetail) {
 	}
 	took := ""
 	if job.StartedAt != nil && job.FinishedAt != nil {
-		took = " in " + format.Duration(job.FinishedAt.Sub(*job.StartedAt))
+		took = " in " + human.Duration(job.FinishedAt.Sub(*job.StartedAt))
 	}
 	p.line("%s", format.Indent("", "Job "+job.ID+name+" "+p.o.Style.State(string(job.State))+took, p.o.Width))
 	if job.Reason != "" {
@@ -100,11 +101,11 @@ func (p *printer) data(job api.JobDetail) {
 	if !ok || d.Rows == 0 {
 		return
 	}
-	rows := format.Count(d.Rows) + " rows"
+	rows := human.Count(d.Rows) + " rows"
 	if n := d.Train + d.Validation + d.Test; n > d.Rows {
-		rows += ", divided into " + format.Count(n) + " samples"
+		rows += ", divided into " + human.Count(n) + " samples"
 	}
-	text := fmt.Sprintf("%s: %s for training, %s for validation, %s for testing", rows, format.Count(d.Train), format.Count(d.Validation), format.Count(d.Test))
+	text := fmt.Sprintf("%s: %s for training, %s for validation, %s for testing", rows, human.Count(d.Train), human.Count(d.Validation), human.Count(d.Test))
 	if s := counts(d.Dropped); s != "" {
 		text += "; dropped: " + s
 	}
@@ -122,21 +123,21 @@ func (p *printer) training(job api.JobDetail) {
 	}
 	var parts []string
 	if _, ours := t["trainable_parameters"]; ours {
-		epochs := format.Number(t["epochs"]) + " epochs"
+		epochs := human.Number(t["epochs"]) + " epochs"
 		if t["epochs"] == 1 {
 			epochs = "1 epoch"
 		}
-		parts = append(parts, format.Plural(int(t["steps"]), "step")+" in "+epochs)
+		parts = append(parts, human.Plural(int(t["steps"]), "step")+" in "+epochs)
 		loss, first, last := "validation loss", t["first_eval_loss"], t["best_eval_loss"]
 		if first == 0 {
 			loss, first, last = "loss", t["first_loss"], t["final_loss"]
 		}
-		parts = append(parts, fmt.Sprintf("%s %s before and %s after", loss, format.Measure(first), format.Measure(last)),
-			"learning rate "+format.Number(t["learning_rate"]),
-			fmt.Sprintf("%s of %s parameters trained", format.Short(int64(t["trainable_parameters"])), format.Short(int64(t["base_parameters"]))))
+		parts = append(parts, fmt.Sprintf("%s %s before and %s after", loss, human.Measure(first), human.Measure(last)),
+			"learning rate "+human.Number(t["learning_rate"]),
+			fmt.Sprintf("%s of %s parameters trained", human.Short(int64(t["trainable_parameters"])), human.Short(int64(t["base_parameters"]))))
 	} else {
 		for _, name := range slices.Sorted(maps.Keys(t)) {
-			parts = append(parts, strings.ReplaceAll(format.Clean(name), "_", " ")+" "+format.Number(t[name]))
+			parts = append(parts, strings.ReplaceAll(format.Clean(name), "_", " ")+" "+human.Number(t[name]))
 		}
 	}
 	p.line("%s", format.Indent("Training: ", strings.Join(parts, ", "), p.o.Width))
@@ -147,7 +148,7 @@ func counts(of map[string]int64) string {
 	var parts []string
 	for _, name := range slices.Sorted(maps.Keys(of)) {
 		if of[name] > 0 {
-			parts = append(parts, format.Count(of[name])+" "+strings.ReplaceAll(format.Clean(name), "_", " "))
+			parts = append(parts, human.Count(of[name])+" "+strings.ReplaceAll(format.Clean(name), "_", " "))
 		}
 	}
 	return strings.Join(parts, ", ")
@@ -225,7 +226,7 @@ func (p *printer) times(job api.JobDetail) {
 		width = max(width, format.Width(s.Name))
 	}
 	for _, s := range job.Stages {
-		text := format.Duration(took(s))
+		text := human.Duration(took(s))
 		if s.StartedAt == nil || s.FinishedAt == nil {
 			text = "-"
 		}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/cli/summary"
-	"github.com/tunemesh/tunemesh/contract"
 )
 
 var start = time.Date(2026, 11, 24, 12, 0, 0, 0, time.UTC)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/format"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // LogLine formats an event as one line: time, level, stage, text and fields.
@@ -121,32 +122,32 @@ func Measured(e api.Event) string {
 	if p := e.Progress; p != nil {
 		parts = append(parts, unitText(p.Done, p.Total, p.Unit))
 	} else if e.Step != nil {
-		parts = append(parts, "step "+format.Count(*e.Step))
+		parts = append(parts, "step "+human.Count(*e.Step))
 	}
 	number := func(name string, v *float64) {
 		if v != nil {
-			parts = append(parts, name+" "+format.Number(*v))
+			parts = append(parts, name+" "+human.Number(*v))
 		}
 	}
 	number("epoch", e.Epoch)
 	if e.Loss != nil {
-		parts = append(parts, "loss "+format.Measure(*e.Loss))
+		parts = append(parts, "loss "+human.Measure(*e.Loss))
 	}
 	if e.EvalLoss != nil && e.Step != nil {
-		parts = append(parts, "validation loss "+format.Measure(*e.EvalLoss))
+		parts = append(parts, "validation loss "+human.Measure(*e.EvalLoss))
 	} else if e.EvalLoss != nil { // from the evaluation stage, on the test set
-		parts = append(parts, "loss "+format.Measure(*e.EvalLoss))
+		parts = append(parts, "loss "+human.Measure(*e.EvalLoss))
 	}
 	number("learning rate", e.LearningRate)
 	number("gradient norm", e.GradNorm)
 	if e.SamplesPerSec != nil {
-		parts = append(parts, format.Number(round3(*e.SamplesPerSec))+" samples/s")
+		parts = append(parts, human.Number(round3(*e.SamplesPerSec))+" samples/s")
 	}
 	if e.TokensPerSec != nil {
-		parts = append(parts, format.Number(round3(*e.TokensPerSec))+" tokens/s")
+		parts = append(parts, human.Number(round3(*e.TokensPerSec))+" tokens/s")
 	}
 	if e.Progress != nil && e.Progress.ETASeconds > 0 {
-		parts = append(parts, "ETA "+format.Seconds(e.Progress.ETASeconds))
+		parts = append(parts, "ETA "+human.Seconds(e.Progress.ETASeconds))
 	}
 	return strings.Join(parts, ", ")
 }

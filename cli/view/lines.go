@@ -7,6 +7,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/format"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // Frame holds the parameters for drawing the live view once.
@@ -81,7 +82,7 @@ func (s *State) headline(f Frame) string {
 	if s.Job.Name != "" {
 		left += "  " + format.Clean(s.Job.Name)
 	}
-	right := f.Style.State(string(s.Job.State)) + "  " + format.Span(s.Job.StartedAt, s.Job.FinishedAt, f.Now)
+	right := f.Style.State(string(s.Job.State)) + "  " + human.Span(s.Job.StartedAt, s.Job.FinishedAt, f.Now)
 	return spread(left, right, f.Width)
 }
 
@@ -93,7 +94,7 @@ func spread(left, right string, width int) string {
 
 func (s *State) stageLine(stage api.Stage, nameWidth int, f Frame) string {
 	left := " " + glyph(stage.State, f) + " " + format.Fit(stage.Name, nameWidth)
-	right := format.FitRight(format.Span(stage.StartedAt, stage.FinishedAt, f.Now), 6)
+	right := format.FitRight(human.Span(stage.StartedAt, stage.FinishedAt, f.Now), 6)
 	if stage.StartedAt == nil {
 		right = ""
 	}
@@ -154,13 +155,13 @@ func (v *stageView) line(stage api.Stage, room int, f Frame) string {
 		facts = append(facts, f.Style.Warn(strings.TrimSuffix(tries(stage), ", ")))
 	}
 	if v.loss != nil {
-		facts = append(facts, "loss "+format.Measure(*v.loss))
+		facts = append(facts, "loss "+human.Measure(*v.loss))
 	}
 	if eta := v.eta(f.Now); eta > 0 {
-		facts = append(facts, "ETA "+format.Duration(eta))
+		facts = append(facts, "ETA "+human.Duration(eta))
 	}
 	if v.rate != nil {
-		facts = append(facts, format.Number(round3(*v.rate))+" samples/s")
+		facts = append(facts, human.Number(round3(*v.rate))+" samples/s")
 	}
 	const least, most = 6, 24
 	text := strings.Join(facts, "  ")
@@ -188,18 +189,18 @@ func unitText(done, total int64, unit string) string {
 	unit = format.Clean(unit)
 	if unit == "bytes" {
 		if total > 0 {
-			return format.Bytes(done) + " of " + format.Bytes(total)
+			return human.Bytes(done) + " of " + human.Bytes(total)
 		}
-		return format.Bytes(done)
+		return human.Bytes(done)
 	}
 	if total > 0 {
-		return strings.TrimSpace(format.Count(done) + "/" + format.Count(total) + " " + unit)
+		return strings.TrimSpace(human.Count(done) + "/" + human.Count(total) + " " + unit)
 	}
-	return strings.TrimSpace(format.Count(done) + " " + unit)
+	return strings.TrimSpace(human.Count(done) + " " + unit)
 }
 
 func lossLine(losses []float64, f Frame) string {
-	ends := fmt.Sprintf("%s -> %s", format.Measure(losses[0]), format.Measure(losses[len(losses)-1]))
+	ends := fmt.Sprintf("%s -> %s", human.Measure(losses[0]), human.Measure(losses[len(losses)-1]))
 	width := min(f.Width-len(" loss ")-format.Width(ends)-2, 60)
 	return " loss " + f.Style.Busy(Sparkline(losses, width)) + "  " + ends
 }

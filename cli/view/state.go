@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/cli/format"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // State is the known state of a job.
@@ -135,7 +135,7 @@ func Waiting(job api.JobDetail, stage api.Stage, now time.Time) string {
 		return "waiting for " + join(names)
 	case api.StageReady:
 		if stage.NotBefore != nil && stage.NotBefore.After(now) {
-			return "retry in " + format.Duration(stage.NotBefore.Sub(now))
+			return "retry in " + human.Duration(stage.NotBefore.Sub(now))
 		}
 		if stage.WaitReason != "" {
 			return stage.WaitReason
@@ -153,7 +153,7 @@ func silence(stage api.Stage, now time.Time) string {
 		return ""
 	}
 	return fmt.Sprintf("%s has been silent for %s. If it does not return, the stage continues on another node in %s. To move it now: tunemesh node remove --force %s",
-		stage.NodeID, format.Duration(now.Sub(*stage.SilentSince)), format.Duration(max(0, stage.MovesAt.Sub(now))), stage.NodeID)
+		stage.NodeID, human.Duration(now.Sub(*stage.SilentSince)), human.Duration(max(0, stage.MovesAt.Sub(now))), stage.NodeID)
 }
 
 func join(names []string) string {

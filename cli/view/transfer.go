@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/cli/format"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // Transfer is an upload or download in progress.
@@ -18,18 +19,18 @@ type Transfer struct {
 // Line draws the transfer in at most width cells: name, bar, bytes, rate and remaining
 // time.
 func (t Transfer) Line(width int, style format.Style) string {
-	bytes := format.Bytes(t.Done)
+	bytes := human.Bytes(t.Done)
 	if t.Total > 0 {
-		bytes += " of " + format.Bytes(t.Total)
+		bytes += " of " + human.Bytes(t.Total)
 	}
 	parts := []string{bytes}
 	if t.Elapsed >= 500*time.Millisecond && t.Done > 0 {
 		rate := float64(t.Done) / t.Elapsed.Seconds()
-		parts = append(parts, format.Bytes(int64(rate))+"/s")
+		parts = append(parts, human.Bytes(int64(rate))+"/s")
 		if left := t.Total - t.Done; t.Total > 0 && left > 0 {
-			parts = append(parts, "ETA "+format.Seconds(float64(left)/rate))
+			parts = append(parts, "ETA "+human.Seconds(float64(left)/rate))
 		} else {
-			parts = append(parts, format.Duration(t.Elapsed))
+			parts = append(parts, human.Duration(t.Elapsed))
 		}
 	}
 	text := strings.Join(parts, "  ")

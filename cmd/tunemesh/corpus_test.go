@@ -18,8 +18,8 @@ import (
 	"testing"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/contract"
-	"github.com/tunemesh/tunemesh/models"
+	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/trainer/bundled"
 	"github.com/tunemesh/tunemesh/trainer/data/profile"
 	"github.com/tunemesh/tunemesh/trainer/data/sample"
 	"github.com/tunemesh/tunemesh/trainer/stage/stagetest"
@@ -66,11 +66,11 @@ func stagesOn(t *testing.T, name string, data []byte) (o outcome) {
 	t.Helper()
 	in := stagetest.Input(t, "dataset", "ds_0123456789abcdef.data", data, "{}") // named as in the object store
 	in.Inputs[0].OriginalName = name
-	err := fs.WalkDir(models.Mini(), ".", func(path string, d fs.DirEntry, err error) error {
+	err := fs.WalkDir(bundled.Mini(), ".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || strings.HasSuffix(path, ".safetensors") {
 			return err
 		}
-		file, err := fs.ReadFile(models.Mini(), path)
+		file, err := fs.ReadFile(bundled.Mini(), path)
 		stagetest.AddFile(t, &in, contract.ModelInputs, path, file)
 		return err
 	})

@@ -14,9 +14,9 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/client"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/cli"
 	"github.com/tunemesh/tunemesh/cli/summary"
-	"github.com/tunemesh/tunemesh/contract"
 	"github.com/tunemesh/tunemesh/examples"
 )
 

@@ -13,9 +13,9 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/client"
-	"github.com/tunemesh/tunemesh/atomicfile"
 	"github.com/tunemesh/tunemesh/cli"
 	"github.com/tunemesh/tunemesh/examples"
+	"github.com/tunemesh/tunemesh/internal/atomicfile"
 	"github.com/tunemesh/tunemesh/nodeagent/capability"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/cli/format"
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
 	"github.com/tunemesh/tunemesh/nodeagent"
 	"github.com/tunemesh/tunemesh/nodeagent/capability"
 )
@@ -79,7 +79,7 @@ func (e examiner) diagnose(ctx context.Context) diagnosis {
 func gib(n int64) string { return fmt.Sprintf("%.1f GiB", float64(n)/(1<<30)) }
 
 func checkDisk(c api.Capability, place string) finding {
-	f := finding{Check: "disk", Status: statusOK, Detail: format.Bytes(c.DiskBytes) + " free at " + place}
+	f := finding{Check: "disk", Status: statusOK, Detail: human.Bytes(c.DiskBytes) + " free at " + place}
 	switch {
 	case c.DiskBytes < diskMin:
 		f.Status, f.Hint = statusFailed, "a node needs at least 2 GB for inputs and checkpoints, better 20 GB: free some space, or choose another --data-dir"

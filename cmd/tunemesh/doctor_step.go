@@ -14,8 +14,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tunemesh/tunemesh/contract"
-	"github.com/tunemesh/tunemesh/models"
+	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/trainer/bundled"
 	"github.com/tunemesh/tunemesh/trainer/engine"
 	"github.com/tunemesh/tunemesh/trainer/engine/native"
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
@@ -91,7 +91,7 @@ func step(ctx context.Context) (out stepResult, err error) {
 		return out, err
 	}
 	defer os.RemoveAll(dir)
-	if err := os.CopyFS(dir, models.Mini()); err != nil {
+	if err := os.CopyFS(dir, bundled.Mini()); err != nil {
 		return out, fmt.Errorf("unpack the bundled model: %w", err)
 	}
 	data, err := os.ReadFile(filepath.Join(dir, "config.json"))
@@ -104,7 +104,7 @@ func step(ctx context.Context) (out stepResult, err error) {
 	}
 	c := contract.Config{}.WithDefaults().Training
 	c.Method, c.BasePrecision, c.LearningRate = "lora", "auto", 2e-3
-	e, err := native.Open(ctx, engine.Spec{ModelName: models.MiniName, ModelDir: dir, Shape: shape, Training: c, Seed: 1, MaxTokens: stepRows * stepLength, ScratchDir: dir})
+	e, err := native.Open(ctx, engine.Spec{ModelName: bundled.MiniName, ModelDir: dir, Shape: shape, Training: c, Seed: 1, MaxTokens: stepRows * stepLength, ScratchDir: dir})
 	if err != nil {
 		return out, err
 	}
@@ -132,7 +132,7 @@ func step(ctx context.Context) (out stepResult, err error) {
 	}
 	d := e.Describe()
 	tokens := stepRows * stepLength
-	return stepResult{Model: models.MiniName, Device: d.Device, Arithmetic: d.Arithmetic, Tokens: tokens,
+	return stepResult{Model: bundled.MiniName, Device: d.Device, Arithmetic: d.Arithmetic, Tokens: tokens,
 		Seconds: took.Seconds(), TokensPerSec: float64(tokens) / took.Seconds(), LossBefore: before, LossAfter: after}, nil
 }
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/client"
-	"github.com/tunemesh/tunemesh/models"
+	"github.com/tunemesh/tunemesh/trainer/bundled"
 	"github.com/tunemesh/tunemesh/trainer/data/table/parquettest"
 )
 
@@ -26,7 +26,7 @@ func addModel(t *testing.T, c *client.Client, name, part, rules, template string
 	t.Helper()
 	files := map[string]string{"model.safetensors": name}
 	for _, file := range []string{"config.json", "tokenizer.json", "tokenizer_config.json"} {
-		data, err := fs.ReadFile(models.Mini(), file)
+		data, err := fs.ReadFile(bundled.Mini(), file)
 		var document map[string]json.RawMessage
 		if err != nil || json.Unmarshal(data, &document) != nil {
 			t.Fatal(file, err)

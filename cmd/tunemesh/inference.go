@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/cli"
-	"github.com/tunemesh/tunemesh/contract"
 	"github.com/tunemesh/tunemesh/trainer/inference"
 	"github.com/tunemesh/tunemesh/trainer/lm/memory"
 	"github.com/tunemesh/tunemesh/trainer/lm/template"

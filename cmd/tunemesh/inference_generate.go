@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/cli"
-	"github.com/tunemesh/tunemesh/cli/format"
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
 	"github.com/tunemesh/tunemesh/trainer/inference"
 	"github.com/tunemesh/tunemesh/trainer/inference/inferencepb"
 )
@@ -122,7 +122,7 @@ func (a *generateFlags) generate(ctx context.Context, out, note io.Writer) error
 		})
 	}
 	fmt.Fprintln(out)
-	fmt.Fprintf(note, "%s, %.1f per second, first after %.2f s, finish reason: %s\n", format.Plural(int(finish.GetCompletionTokens()), "token"), finish.GetTokensPerSecond(), finish.GetPromptSeconds(), finish.GetReason())
+	fmt.Fprintf(note, "%s, %.1f per second, first after %.2f s, finish reason: %s\n", human.Plural(int(finish.GetCompletionTokens()), "token"), finish.GetTokensPerSecond(), finish.GetPromptSeconds(), finish.GetReason())
 	return nil
 }
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tunemesh/tunemesh/atomicfile"
 	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/internal/atomicfile"
 	"github.com/tunemesh/tunemesh/trainer/inference"
 )
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
+	"github.com/tunemesh/tunemesh/internal/human"
 	"github.com/tunemesh/tunemesh/trainer/inference/inferencepb"
 )
 
@@ -96,11 +97,11 @@ func (m shownModel) print(w io.Writer) {
 		fmt.Fprintln(w, format.Indent(fmt.Sprintf("%-12s  ", name), format.Clean(fmt.Sprintf(words, args...)), table.DefaultWidth))
 	}
 	line("Model", "%s", m.Name)
-	line("Architecture", "%s, %s parameters", m.Architecture, format.Count(m.Parameters))
-	line("Context", "%s tokens", format.Count(int64(m.ContextLength)))
+	line("Architecture", "%s, %s parameters", m.Architecture, human.Count(m.Parameters))
+	line("Context", "%s tokens", human.Count(int64(m.ContextLength)))
 	line("Template", "%s", m.Template)
 	line("Precision", "%s", m.Precision)
-	line("Memory", "%s for the weights, up to %s per request", format.Memory(m.WeightBytes), format.Memory(m.RequestBytes))
+	line("Memory", "%s for the weights, up to %s per request", human.Memory(m.WeightBytes), human.Memory(m.RequestBytes))
 	switch a := m.Adapter; {
 	case a != nil:
 		scaling := ""
@@ -108,7 +109,7 @@ func (m shownModel) print(w io.Writer) {
 			scaling = ", rsLoRA"
 		}
 		line("Adapter", "LoRA for %s: rank %d, alpha %g%s, on %s; %s parameters, %s", a.BaseModel, a.Rank, a.Alpha, scaling,
-			strings.Join(a.TargetModules, ", "), format.Count(a.Parameters), format.Memory(a.Bytes))
+			strings.Join(a.TargetModules, ", "), human.Count(a.Parameters), human.Memory(a.Bytes))
 	case m.Tuned:
 		line("Adapter", "none, the model is fully fine-tuned")
 	default:

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/cli"
-	"github.com/tunemesh/tunemesh/models"
+	"github.com/tunemesh/tunemesh/trainer/bundled"
 	"github.com/tunemesh/tunemesh/trainer/lm/adapter"
 )
 
@@ -39,7 +39,7 @@ func line(ctx context.Context, args ...string) ran {
 func miniFolder(t *testing.T) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "mini")
-	if err := os.CopyFS(dir, models.Mini()); err != nil {
+	if err := os.CopyFS(dir, bundled.Mini()); err != nil {
 		t.Fatal(err)
 	}
 	return dir

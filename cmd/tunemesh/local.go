@@ -23,9 +23,9 @@ import (
 	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/controlplane"
 	"github.com/tunemesh/tunemesh/controlplane/wording"
-	"github.com/tunemesh/tunemesh/mesh"
-	"github.com/tunemesh/tunemesh/models"
+	"github.com/tunemesh/tunemesh/internal/mesh"
 	"github.com/tunemesh/tunemesh/nodeagent"
+	"github.com/tunemesh/tunemesh/trainer/bundled"
 )
 
 // local is a mesh of one node in this process: a control plane server and a node agent
@@ -69,8 +69,8 @@ func serverConfig(c localConfig) (controlplane.Config, error) {
 		RedisURL:     c.redisURL,
 		Events:       c.events,
 		S3Child:      []string{self, childS3},
-		Models:       map[string]controlplane.BundledModel{models.MiniName: {Files: models.Mini(), Parameters: models.MiniParameters, License: models.MiniLicense}},
-		DefaultModel: models.MiniName,
+		Models:       map[string]controlplane.BundledModel{bundled.MiniName: {Files: bundled.Mini(), Parameters: bundled.MiniParameters, License: bundled.MiniLicense}},
+		DefaultModel: bundled.MiniName,
 		Reader:       c.readers.pool(self, c.log),
 		Wording:      c.wording,
 		Version:      build(),

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/cli/settings"
-	"github.com/tunemesh/tunemesh/tracing"
+	"github.com/tunemesh/tunemesh/internal/tracing"
 )
 
 // logFlags are the flags for logging.

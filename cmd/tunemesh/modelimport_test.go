@@ -18,7 +18,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli"
-	"github.com/tunemesh/tunemesh/models"
+	"github.com/tunemesh/tunemesh/trainer/bundled"
 	"github.com/tunemesh/tunemesh/trainer/lm/weights/gguf"
 )
 
@@ -73,11 +73,11 @@ func runImport(t *testing.T, source, cache string) cli.Imported {
 // A model has the same content whether it comes from a folder, a hub or Ollama.
 func TestAModelIsTheSameFromEverySource(t *testing.T) {
 	folder, cache := filepath.Join(t.TempDir(), "mini"), t.TempDir()
-	if err := os.CopyFS(folder, models.Mini()); err != nil {
+	if err := os.CopyFS(folder, bundled.Mini()); err != nil {
 		t.Fatal(err)
 	}
 	local := runImport(t, folder, "")
-	t.Setenv("HF_ENDPOINT", hubOf(t, models.Mini()).URL)
+	t.Setenv("HF_ENDPOINT", hubOf(t, bundled.Mini()).URL)
 	remote := runImport(t, "hf:org/mini", cache)
 	if api.ModelSHA256(local.Files) != api.ModelSHA256(remote.Files) || !strings.HasPrefix(remote.Source, "hf:org/mini@0123456789ab") {
 		t.Errorf("%+v\n%+v", local, remote)

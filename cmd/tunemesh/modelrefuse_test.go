@@ -18,7 +18,7 @@ import (
 	"testing/fstest"
 
 	"github.com/tunemesh/tunemesh/cli"
-	"github.com/tunemesh/tunemesh/models"
+	"github.com/tunemesh/tunemesh/trainer/bundled"
 	"github.com/tunemesh/tunemesh/trainer/importer/hub"
 )
 
@@ -26,11 +26,11 @@ import (
 func mini(t *testing.T, change map[string]any) fstest.MapFS {
 	t.Helper()
 	files := fstest.MapFS{}
-	err := fs.WalkDir(models.Mini(), ".", func(name string, d fs.DirEntry, err error) error {
+	err := fs.WalkDir(bundled.Mini(), ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
-		data, err := fs.ReadFile(models.Mini(), name)
+		data, err := fs.ReadFile(bundled.Mini(), name)
 		files[name] = &fstest.MapFile{Data: data}
 		return err
 	})

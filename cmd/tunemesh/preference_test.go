@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/tunemesh/tunemesh/contract"
-	"github.com/tunemesh/tunemesh/models"
+	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/trainer/bundled"
 	"github.com/tunemesh/tunemesh/trainer/stage/evaluation"
 	"github.com/tunemesh/tunemesh/trainer/stage/stagetest"
 )
@@ -21,7 +21,7 @@ func TestTheExamplePreferencesAreLearned(t *testing.T) {
 	}
 	in := stagetest.Input(t, "dataset", "better-answers.jsonl", data,
 		`{"training":{"max_steps":12},"evaluation":{"max_samples":48,"max_answers":1,"sample_answers":1},"export":{"skip_merged":true}}`)
-	addFolder(t, &in, contract.ModelInputs, "", models.Mini())
+	addFolder(t, &in, contract.ModelInputs, "", bundled.Mini())
 	chain := []string{"dataset", "validation", "preprocessing", "training", "evaluation"}
 	for i, stage := range chain {
 		result, _, err := stagetest.Run(t.Context(), t, stages[stage].run, in)

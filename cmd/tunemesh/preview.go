@@ -8,10 +8,10 @@ import (
 	"os"
 	"strings"
 
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/cli"
-	"github.com/tunemesh/tunemesh/contract"
 	"github.com/tunemesh/tunemesh/controlplane/reader"
-	"github.com/tunemesh/tunemesh/models"
+	"github.com/tunemesh/tunemesh/trainer/bundled"
 	"github.com/tunemesh/tunemesh/trainer/stage/preprocessing"
 )
 
@@ -41,7 +41,7 @@ func preview(ctx context.Context, r cli.PreviewRequest, findings int) (*contract
 			return nil, err
 		}
 		defer os.RemoveAll(tmp)
-		if err := os.CopyFS(tmp, models.Mini()); err != nil {
+		if err := os.CopyFS(tmp, bundled.Mini()); err != nil {
 			return nil, fmt.Errorf("unpack the bundled model: %w", err)
 		}
 		dir = tmp

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/tunemesh/tunemesh/cli"
-	"github.com/tunemesh/tunemesh/models"
+	"github.com/tunemesh/tunemesh/trainer/bundled"
 )
 
 // A failed preview says where the error is and what to do.
@@ -22,7 +22,7 @@ func TestPreviewErrorsAreExplained(t *testing.T) {
 		return path
 	}
 	model := filepath.Join(dir, "model")
-	if err := os.CopyFS(model, models.Mini()); err != nil {
+	if err := os.CopyFS(model, bundled.Mini()); err != nil {
 		t.Fatal(err)
 	}
 	write("model/chat_template.jinja", "{% for m in messages %}{{ m.role }}{% endfor %}")

@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/cli"
 	"github.com/tunemesh/tunemesh/cli/settings"
-	"github.com/tunemesh/tunemesh/contract"
-	"github.com/tunemesh/tunemesh/release"
+	"github.com/tunemesh/tunemesh/internal/release"
 )
 
 // services are the commands that can be set up with a file and the environment too.

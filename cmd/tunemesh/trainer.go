@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/contract"
-	"github.com/tunemesh/tunemesh/tracing"
+	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/tracing"
 	"github.com/tunemesh/tunemesh/trainer/inference"
 	"github.com/tunemesh/tunemesh/trainer/stage/dataset"
 	"github.com/tunemesh/tunemesh/trainer/stage/evaluation"

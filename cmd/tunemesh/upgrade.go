@@ -18,8 +18,8 @@ import (
 	"golang.org/x/mod/semver"
 
 	"github.com/tunemesh/tunemesh/cli"
-	"github.com/tunemesh/tunemesh/cli/format"
-	"github.com/tunemesh/tunemesh/release"
+	"github.com/tunemesh/tunemesh/internal/human"
+	"github.com/tunemesh/tunemesh/internal/release"
 )
 
 // releaseKey is the public key that releases must be signed with. The linker sets it.
@@ -184,7 +184,7 @@ func (u *upgrade) explain(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(u.out, "  drain the node %s, which now runs %s\n", n.Name, format.Plural(n.Running, "attempt"))
+		fmt.Fprintf(u.out, "  drain the node %s, which now runs %s\n", n.Name, human.Plural(n.Running, "attempt"))
 	}
 	if u.services.any() {
 		fmt.Fprintf(u.out, "  restart: %s\n", u.services)

@@ -10,7 +10,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/cli"
-	"github.com/tunemesh/tunemesh/cli/format"
+	"github.com/tunemesh/tunemesh/internal/human"
 	"github.com/tunemesh/tunemesh/nodeagent"
 )
 
@@ -60,7 +60,7 @@ func (n *ownNode) drain(ctx context.Context, limit time.Duration) error {
 	for shown := 0; node.Running > 0; {
 		if node.Running != shown {
 			shown = node.Running
-			fmt.Fprintf(n.out, "Wait until %s has finished %s\n", node.Name, format.Plural(shown, "attempt"))
+			fmt.Fprintf(n.out, "Wait until %s has finished %s\n", node.Name, human.Plural(shown, "attempt"))
 		}
 		select {
 		case <-waiting.Done():

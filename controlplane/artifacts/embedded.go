@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tunemesh/tunemesh/atomicfile"
+	"github.com/tunemesh/tunemesh/internal/atomicfile"
 )
 
 // EmbeddedConfig configures the embedded object store.

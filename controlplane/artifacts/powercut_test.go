@@ -3,8 +3,8 @@ package artifacts_test
 import (
 	"testing"
 
-	"github.com/tunemesh/tunemesh/atomicfile/powercut"
 	"github.com/tunemesh/tunemesh/controlplane/artifacts/s3test"
+	"github.com/tunemesh/tunemesh/internal/atomicfile/powercut"
 )
 
 // With new keys after a power cut, every presigned URL that is in use would be invalid.

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/tunemesh/tunemesh/connlimit"
+	"github.com/tunemesh/tunemesh/internal/connlimit"
 )
 
 // Limits of requests with a wrong token from one address. The first ones pass at once, so that all

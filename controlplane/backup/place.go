@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/atomicfile"
+	"github.com/tunemesh/tunemesh/internal/atomicfile"
 )
 
 // place is where backups are stored.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/controlplane/state"
-	"github.com/tunemesh/tunemesh/failpoint"
+	"github.com/tunemesh/tunemesh/internal/failpoint"
 )
 
 // LeadershipChanges reports when this server starts to lead (true) and stops (false), alternately.

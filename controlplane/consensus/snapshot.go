@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/tunemesh/tunemesh/controlplane/state"
-	"github.com/tunemesh/tunemesh/failpoint"
+	"github.com/tunemesh/tunemesh/internal/failpoint"
 )
 
 // indexGap is how far a restore moves the index ahead of the backup's. After the backup, the old

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/tunemesh/tunemesh/failpoint"
+	"github.com/tunemesh/tunemesh/internal/failpoint"
 )
 
 // watchdog stops a server when a write to the log hangs. The heartbeats of a leader with a hanging

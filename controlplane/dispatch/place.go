@@ -13,9 +13,9 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/state"
-	"github.com/tunemesh/tunemesh/failpoint"
+	"github.com/tunemesh/tunemesh/internal/failpoint"
+	"github.com/tunemesh/tunemesh/internal/tracing"
 	"github.com/tunemesh/tunemesh/scheduler"
-	"github.com/tunemesh/tunemesh/tracing"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/state"
-	"github.com/tunemesh/tunemesh/failpoint"
+	"github.com/tunemesh/tunemesh/internal/failpoint"
 )
 
 // projectLoop writes each job's state transitions to its event log exactly once. The state

@@ -9,8 +9,8 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/state"
-	"github.com/tunemesh/tunemesh/failpoint"
-	"github.com/tunemesh/tunemesh/tracing"
+	"github.com/tunemesh/tunemesh/internal/failpoint"
+	"github.com/tunemesh/tunemesh/internal/tracing"
 )
 
 // publishers is how many stages are published at the same time. The object store makes the

@@ -13,7 +13,7 @@ import (
 	"sync"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/atomicfile"
+	"github.com/tunemesh/tunemesh/internal/atomicfile"
 )
 
 // marker is a position in a segment where reading can start.

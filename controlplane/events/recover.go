@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tunemesh/tunemesh/atomicfile"
+	"github.com/tunemesh/tunemesh/internal/atomicfile"
 )
 
 // openJob opens or creates a job's log. It cuts off lines that a crash left incomplete at the

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 // Exit codes of a reader. Go's runtime uses 2.

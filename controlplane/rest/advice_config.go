@@ -11,10 +11,10 @@ import (
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/assistant"
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/controlplane/reader"
-	"github.com/tunemesh/tunemesh/results"
+	"github.com/tunemesh/tunemesh/internal/assistant"
+	"github.com/tunemesh/tunemesh/internal/results"
 	"github.com/tunemesh/tunemesh/trainer/plan"
 )
 

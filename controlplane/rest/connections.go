@@ -5,8 +5,8 @@ import (
 	"net/http"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/connlimit"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/internal/connlimit"
 )
 
 // holdConnection protects the connection of a request that the guard has let in from a flood of idle

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 // requireEngines makes each training stage require the engine and the GPUs that its config selects, so

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/scheduler"
 	"github.com/tunemesh/tunemesh/trainer/plan"
 )

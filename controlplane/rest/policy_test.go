@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 // With the policy, every job redacts personal data and says why, also in stages with settings of their

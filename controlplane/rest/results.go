@@ -8,7 +8,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/results"
+	"github.com/tunemesh/tunemesh/internal/results"
 )
 
 // resultRoutes registers the routes that show what jobs found: curves, comparisons and files.

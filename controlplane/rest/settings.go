@@ -3,7 +3,7 @@ package rest
 import (
 	"context"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 // listSettings describes the settings that a job's config may have, for forms.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/state"
-	"github.com/tunemesh/tunemesh/results"
+	"github.com/tunemesh/tunemesh/internal/results"
 )
 
 // summarize returns what a list shows of a job. It includes what only the leader knows.

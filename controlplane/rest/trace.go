@@ -4,7 +4,7 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/tunemesh/tunemesh/tracing"
+	"github.com/tunemesh/tunemesh/internal/tracing"
 )
 
 // trace creates a span for submitted jobs and for requests whose caller has a span. Spans of

@@ -9,7 +9,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/state"
-	"github.com/tunemesh/tunemesh/results"
+	"github.com/tunemesh/tunemesh/internal/results"
 )
 
 // modelRoutes registers the reads of models: base models and those that jobs have tuned.

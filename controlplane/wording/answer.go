@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/tunemesh/tunemesh/assistant"
+	"github.com/tunemesh/tunemesh/internal/assistant"
 )
 
 // Answer is what a model says, sentence by sentence.

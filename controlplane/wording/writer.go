@@ -17,7 +17,7 @@ import (
 	ollama "github.com/ollama/ollama/api"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/assistant"
+	"github.com/tunemesh/tunemesh/internal/assistant"
 )
 
 // Config says which model words the answers.

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 
 	"github.com/tunemesh/tunemesh/api/transfer"
-	"github.com/tunemesh/tunemesh/atomicfile"
+	"github.com/tunemesh/tunemesh/internal/atomicfile"
 	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 // probe detects one vendor's GPUs and measures their load. Both functions use the same index

@@ -3,7 +3,7 @@ package capability
 import (
 	"testing"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 func TestEveryAcceleratorHasAProbe(t *testing.T) {

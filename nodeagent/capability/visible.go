@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 // visible returns the GPUs of a vendor that the agent's environment allows. Slurm and others give a

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 func TestAnAgentReportsOnlyTheGPUsThatItMayUse(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/connlimit"
+	"github.com/tunemesh/tunemesh/internal/connlimit"
 	"github.com/tunemesh/tunemesh/nodeagent"
 )
 

@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/tunemesh/tunemesh/atomicfile"
+	"github.com/tunemesh/tunemesh/internal/atomicfile"
 	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/nodeagent/sandbox"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 // maxEvent is the largest size of an event's JSON in bytes. Escaping can make a line of control

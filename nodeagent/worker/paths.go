@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/nodeagent/capability"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tunemesh/tunemesh/assistant"
+	"github.com/tunemesh/tunemesh/internal/assistant"
 )
 
 // dataSample is a section of data.txt.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tunemesh/tunemesh/assistant"
+	"github.com/tunemesh/tunemesh/internal/assistant"
 )
 
 // failedLog is a section of one of the files with logs.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/assistant"
+	"github.com/tunemesh/tunemesh/internal/assistant"
 )
 
 // run returns a recorded training as the mesh would see it.

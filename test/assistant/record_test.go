@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/examples/tickets"
-	"github.com/tunemesh/tunemesh/models"
+	"github.com/tunemesh/tunemesh/trainer/bundled"
 	"github.com/tunemesh/tunemesh/trainer/stage/dataset"
 	"github.com/tunemesh/tunemesh/trainer/stage/preprocessing"
 	"github.com/tunemesh/tunemesh/trainer/stage/stagetest"
@@ -200,11 +200,11 @@ func (r recipe) record(t *testing.T) curveFile {
 	config := fmt.Sprintf(`{"task":%q,"seed":%d,"preprocessing":{"keep_duplicates":true,"max_length":256,"max_too_long_fraction":0.9,"pii":"keep"},"training":{"engine":"native",%s}}`, r.task, r.seed, steps+r.config)
 	name := map[string]string{"classification": "tickets.csv", "completion": "texts.jsonl"}[r.task]
 	in := stagetest.Input(t, "dataset", name, r.data(), config)
-	err := fs.WalkDir(models.Mini(), ".", func(path string, d fs.DirEntry, err error) error {
+	err := fs.WalkDir(bundled.Mini(), ".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
-		file, err := fs.ReadFile(models.Mini(), path)
+		file, err := fs.ReadFile(bundled.Mini(), path)
 		stagetest.AddFile(t, &in, contract.ModelInputs, path, file)
 		return err
 	})

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tunemesh/tunemesh/failpoint"
+	"github.com/tunemesh/tunemesh/internal/failpoint"
 )
 
 // crossings reach every failpoint except those of the bootstrap, which come before there is a

@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api/client"
-	"github.com/tunemesh/tunemesh/failpoint"
+	"github.com/tunemesh/tunemesh/internal/failpoint"
 )
 
 // Ports are the same on every host.

@@ -24,7 +24,7 @@ type documented struct {
 func newDocumented(t *testing.T, m *mesh) *documented {
 	t.Helper()
 	d := &documented{t, m, t.TempDir()}
-	for name, target := range map[string]string{"bin": filepath.Dir(binary(t)), "models": "../../models", "examples": "../../examples"} {
+	for name, target := range map[string]string{"bin": filepath.Dir(binary(t)), "trainer": "../../trainer", "examples": "../../examples"} {
 		target, err := filepath.Abs(target)
 		if err != nil {
 			t.Fatal(err)

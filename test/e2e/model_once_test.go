@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/tunemesh/tunemesh/models"
+	"github.com/tunemesh/tunemesh/trainer/bundled"
 )
 
 // copies counts the files of this size in a folder.
@@ -36,7 +36,7 @@ func copies(t *testing.T, dir string, size int64) (n int) {
 func TestAClusterStoresAModelOnce(t *testing.T) {
 	c := newCluster(t)
 	folder := filepath.Join(t.TempDir(), "mini")
-	if err := os.CopyFS(folder, models.Mini()); err != nil {
+	if err := os.CopyFS(folder, bundled.Mini()); err != nil {
 		t.Fatal(err)
 	}
 	var people sync.WaitGroup

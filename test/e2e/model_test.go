@@ -9,14 +9,14 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/models"
+	"github.com/tunemesh/tunemesh/trainer/bundled"
 )
 
 // A Hugging Face folder is imported with the command line, and a job trains the model.
 func TestAnImportedModelIsTrained(t *testing.T) {
 	m := newMesh(t)
 	folder := filepath.Join(t.TempDir(), "My-Model")
-	if err := os.CopyFS(folder, models.Mini()); err != nil {
+	if err := os.CopyFS(folder, bundled.Mini()); err != nil {
 		t.Fatal(err)
 	}
 	out, err := m.cli("model", "import", folder, "--json")

@@ -15,7 +15,7 @@ import (
 // the same.
 func TestTheBundledModel(t *testing.T) {
 	j := llamacpp.New(t)
-	dir := filepath.Join("..", "..", "models", "tunemesh-mini")
+	dir := filepath.Join("..", "..", "trainer", "bundled", "tunemesh-mini")
 	tok, err := tokenizer.Load(filepath.Join(dir, "tokenizer.json"))
 	if err != nil {
 		t.Fatal(err)

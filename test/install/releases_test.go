@@ -42,7 +42,7 @@ func publish(t *testing.T) *published {
 
 func (p *published) build(t *testing.T, source, out string) {
 	t.Helper()
-	command(t, source, "go", "run", "./release/dist", "-key", p.secret, "-targets", "linux/amd64", "-out", out)
+	command(t, source, "go", "run", "./tools/dist", "-key", p.secret, "-targets", "linux/amd64", "-out", out)
 }
 
 func (p *published) serve(w http.ResponseWriter, r *http.Request) {
@@ -85,7 +85,7 @@ func TestReleases(t *testing.T) {
 }
 
 func sameBytes(t *testing.T, p *published) {
-	report(t, releases, "the same bytes from a clone in another folder", ran, "go run ./release/dist, linux/amd64")
+	report(t, releases, "the same bytes from a clone in another folder", ran, "go run ./tools/dist, linux/amd64")
 	clone, again := filepath.Join(t.TempDir(), "a", "clone"), t.TempDir()
 	command(t, "", "git", "clone", "-q", "../..", clone)
 	p.build(t, clone, again)

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/test/ollama"
 	"github.com/tunemesh/tunemesh/trainer/lm/template"
 	"github.com/tunemesh/tunemesh/trainer/lm/weights"

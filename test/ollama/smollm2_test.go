@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/test/ollama"
 	"github.com/tunemesh/tunemesh/test/pretrained"
 	"github.com/tunemesh/tunemesh/trainer/importer"

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tunemesh/tunemesh/assistant"
 	"github.com/tunemesh/tunemesh/controlplane/wording"
+	"github.com/tunemesh/tunemesh/internal/assistant"
 	"github.com/tunemesh/tunemesh/test/ollama"
 	"github.com/tunemesh/tunemesh/test/pretrained"
 )

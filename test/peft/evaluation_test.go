@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/lm/weights"
 	"github.com/tunemesh/tunemesh/trainer/stage/evaluation"
 	"github.com/tunemesh/tunemesh/trainer/stage/stagetest"

@@ -22,7 +22,7 @@ import (
 	sockets "github.com/shirou/gopsutil/v4/net"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/engine"
 	"github.com/tunemesh/tunemesh/trainer/engine/peft"
 	"github.com/tunemesh/tunemesh/trainer/inference"

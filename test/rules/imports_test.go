@@ -58,48 +58,54 @@ func within(path, dir string) bool {
 var mayImport = map[string][]string{
 	"api":                    {},
 	"api/client":             {"api"},
-	"atomicfile":             {},
-	"contract":               {"atomicfile"},
-	"scheduler":              {"api"},
-	"results":                {"api", "contract"},
-	"assistant":              {"api", "contract", "trainer/data", "trainer/plan"},
-	"cli":                    {"api", "assistant", "atomicfile", "contract", "results"},
-	"connlimit":              {},
-	"controlplane/quota":     {"api"},
-	"controlplane/shape":     {"api"},
-	"mesh":                   {"connlimit"},
-	"controlplane/state":     {"api"},
-	"controlplane/consensus": {"controlplane/state", "failpoint"},
-	"controlplane/dispatch":  {"api", "controlplane/state", "scheduler", "tracing", "failpoint"},
-	"controlplane/events":    {"api", "atomicfile", "failpoint"},
-	"controlplane/artifacts": {"api", "atomicfile"},
-	"controlplane/auth":      {"connlimit", "api"},
-	"controlplane/trust":     {},
+	"api/contract":           {},
+	"cli":                    {"api", "internal/assistant", "api/contract", "internal/results"},
+	"cmd":                    {"api", "internal/release", "cli", "api/contract", "internal/tracing", "controlplane", "nodeagent", "internal/mesh", "trainer", "trainer/bundled", "examples"},
+	"controlplane":           {"api", "internal/connlimit", "api/contract", "internal/mesh", "scheduler"},
+	"controlplane/artifacts": {"api"},
+	"controlplane/auth":      {"internal/connlimit", "api"},
+	"controlplane/consensus": {"controlplane/state"},
+	"controlplane/dispatch":  {"api", "controlplane/state", "scheduler", "internal/tracing"},
+	"controlplane/events":    {"api"},
 	"controlplane/metrics":   {"api", "controlplane/state"},
-	"controlplane/reader":    {"api", "assistant", "contract", "trainer/plan"},
-	"controlplane/wording":   {"api", "assistant"},
-	"controlplane/rest":      {"api", "connlimit", "controlplane/quota", "controlplane/reader", "controlplane/shape", "assistant", "controlplane/wording", "contract", "results", "controlplane/state", "controlplane/auth", "controlplane/audit", "controlplane/events", "controlplane/artifacts", "controlplane/consensus", "scheduler", "trainer/plan", "tracing", "failpoint", "ui"},
-	"controlplane":           {"api", "connlimit", "atomicfile", "contract", "mesh", "scheduler", "failpoint"},
-	"nodeagent":              {"api", "atomicfile", "contract", "tracing", "failpoint"},
-	"nodeagent/exporter":     {"api", "connlimit", "nodeagent"},
-	"tracing":                {},
-	"failpoint":              {},
-	"trainer/lm":             {"atomicfile"},
-	"trainer/data":           {"atomicfile", "contract"},
-	"trainer/plan":           {"contract", "trainer/lm/adapter"},
-	"trainer/importer":       {"atomicfile", "trainer/lm"},
-	"trainer/tuned":          {"contract", "trainer/lm"},
-	"trainer/engine":         {"atomicfile", "contract", "trainer/lm"},
-	"trainer/inference":      {"atomicfile", "contract", "trainer/lm", "trainer/plan", "trainer/tuned"},
-	"trainer/stage":          {"assistant", "atomicfile", "contract", "failpoint", "trainer/data", "trainer/engine", "trainer/lm", "trainer/plan", "trainer/tuned"},
-	"models":                 {"atomicfile", "examples", "trainer/lm"},
-	"examples":               {},
+	"controlplane/quota":     {"api"},
+	"controlplane/reader":    {"api", "internal/assistant", "api/contract", "trainer/plan"},
+	"controlplane/rest":      {"api", "internal/connlimit", "controlplane/quota", "controlplane/reader", "controlplane/shape", "internal/assistant", "controlplane/wording", "api/contract", "internal/results", "controlplane/state", "controlplane/auth", "controlplane/audit", "controlplane/events", "controlplane/artifacts", "controlplane/consensus", "scheduler", "trainer/plan", "internal/tracing", "ui"},
+	"controlplane/shape":     {"api"},
+	"controlplane/state":     {"api"},
+	"controlplane/trust":     {},
+	"controlplane/wording":   {"api", "internal/assistant"},
 	"deploy":                 {},
-	"release":                {},
+	"examples":               {},
+	"internal/assistant":     {"api", "api/contract", "trainer/data", "trainer/plan"},
+	"internal/atomicfile":    {},
+	"internal/connlimit":     {},
+	"internal/failpoint":     {},
+	"internal/human":         {},
+	"internal/mesh":          {"internal/connlimit"},
+	"internal/release":       {},
+	"internal/results":       {"api", "api/contract"},
+	"internal/tracing":       {},
+	"internal/wait":          {},
+	"nodeagent":              {"api", "api/contract", "internal/tracing"},
+	"nodeagent/exporter":     {"api", "internal/connlimit", "nodeagent"},
+	"scheduler":              {"api"},
+	"test":                   {"api", "internal/assistant", "api/contract", "deploy", "cli", "controlplane", "nodeagent", "internal/mesh", "trainer", "trainer/bundled", "examples", "scheduler"},
+	"tools":                  {"examples", "internal/release", "trainer/lm"},
+	"trainer/bundled":        {},
+	"trainer/data":           {"api/contract"},
+	"trainer/engine":         {"api/contract", "trainer/lm"},
+	"trainer/importer":       {"trainer/lm"},
+	"trainer/inference":      {"api/contract", "trainer/lm", "trainer/plan", "trainer/tuned"},
+	"trainer/lm":             {},
+	"trainer/plan":           {"api/contract", "trainer/lm/adapter"},
+	"trainer/stage":          {"internal/assistant", "api/contract", "trainer/data", "trainer/engine", "trainer/lm", "trainer/plan", "trainer/tuned"},
+	"trainer/tuned":          {"api/contract", "trainer/lm"},
 	"ui":                     {},
-	"cmd":                    {"api", "atomicfile", "release", "cli", "contract", "tracing", "controlplane", "nodeagent", "mesh", "trainer", "models", "examples"},
-	"test":                   {"api", "assistant", "atomicfile", "contract", "failpoint", "deploy", "cli", "controlplane", "nodeagent", "mesh", "trainer", "models", "examples", "scheduler"},
 }
+
+// helpers may be imported by every package.
+var helpers = []string{"internal/atomicfile", "internal/failpoint", "internal/human", "internal/wait"}
 
 // folderOf returns the folder in mayImport that a package belongs to, or "".
 func folderOf(path string) string {
@@ -121,7 +127,7 @@ func TestPackagesImportOnlyWhatTheyMay(t *testing.T) {
 		}
 		for _, imported := range p.Imports {
 			target, ours := strings.CutPrefix(imported, module)
-			if !ours || within(target, home) {
+			if !ours || within(target, home) || slices.ContainsFunc(helpers, func(h string) bool { return within(target, h) }) {
 				continue
 			}
 			if !slices.ContainsFunc(mayImport[home], func(allowed string) bool { return within(target, allowed) }) {
@@ -160,7 +166,7 @@ var soleImporters = map[string][]string{
 	"github.com/hashicorp/raft":           {"controlplane/consensus"},
 	"github.com/hashicorp/go-memdb":       {"controlplane/state"},
 	"go.etcd.io/bbolt":                    {"controlplane/consensus"},
-	"github.com/hashicorp/memberlist":     {"mesh"},
+	"github.com/hashicorp/memberlist":     {"internal/mesh"},
 	"github.com/hashicorp/nomad/api":      {"nodeagent/launcher/nomad"},
 	"github.com/minio/minio-go/v7":        {"controlplane/artifacts"},
 	"github.com/redis/go-redis/v9":        {"controlplane/events/redis"},
@@ -174,16 +180,17 @@ var soleImporters = map[string][]string{
 	"github.com/charmbracelet/x/ansi":     {"cli"},
 	"gonum.org/v1/plot":                   {"trainer/stage/export"},
 	"github.com/grafana":                  {"deploy/grafana"},
-	"go.opentelemetry.io/otel":            {"tracing"},
+	"go.opentelemetry.io/otel":            {"internal/tracing"},
 	"google.golang.org/grpc":              {"trainer/inference", "test/memnet"},
 	"github.com/spf13/cobra":              {"cli", "cmd"},
 	"github.com/prometheus/client_golang": {"controlplane", "nodeagent/exporter"},
-	"aead.dev/minisign":                   {"release"},
+	"aead.dev/minisign":                   {"internal/release", "tools/dist"},
 	"filippo.io/age":                      {"api/snapshot/sealed"},
 	"github.com/golang-jwt/jwt/v5":        {"controlplane/auth"},
 	"github.com/coreos/go-oidc/v3":        {"controlplane/auth/openid"},
 	"github.com/zitadel/oidc/v3":          {"controlplane/auth/openid/openidtest"},
 	"github.com/anishathalye/porcupine":   {"test/invariant"},
+	"github.com/dustin/go-humanize":       {"internal/human"},
 	"github.com/ollama/ollama":            {"controlplane/wording"},
 }
 
@@ -202,11 +209,11 @@ func TestLargeDependenciesHaveOneImporter(t *testing.T) {
 // What other programs may import must drag nothing else in.
 func TestAPIAndContractHaveNoDependencies(t *testing.T) {
 	for _, p := range packages(t) {
-		if p.ImportPath != "api" && p.ImportPath != "contract" {
+		if p.ImportPath != "api" && p.ImportPath != "api/contract" {
 			continue
 		}
 		for _, imported := range p.Imports {
-			if strings.Contains(strings.SplitN(imported, "/", 2)[0], ".") && imported != module+"atomicfile" {
+			if strings.Contains(strings.SplitN(imported, "/", 2)[0], ".") && imported != module+"internal/atomicfile" {
 				t.Errorf("%s imports %s: only the standard library and atomicfile are allowed", p.ImportPath, imported)
 			}
 		}
@@ -214,7 +221,7 @@ func TestAPIAndContractHaveNoDependencies(t *testing.T) {
 }
 
 // pure packages do no I/O and know no time and no chance: the same input gives the same result.
-var pure = []string{"assistant", "scheduler", "trainer/plan"}
+var pure = []string{"internal/assistant", "scheduler", "trainer/plan"}
 
 func TestPurePackagesDoNoIO(t *testing.T) {
 	for _, p := range packages(t) {

@@ -1,7 +1,7 @@
 package engine
 
 import (
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/lm/adapter"
 )
 

@@ -3,7 +3,7 @@ package engine
 import (
 	"context"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/lm/adapter"
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
 )

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/data/sample"
 	"github.com/tunemesh/tunemesh/trainer/importer"
 	"github.com/tunemesh/tunemesh/trainer/lm/adapter"

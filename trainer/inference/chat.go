@@ -15,8 +15,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/tunemesh/tunemesh/atomicfile"
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/atomicfile"
 	"github.com/tunemesh/tunemesh/trainer/inference/inferencepb"
 )
 

@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/lm/memory"
 	"github.com/tunemesh/tunemesh/trainer/tuned"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 // alternative is a change of settings that makes a training run fit.

@@ -1,6 +1,6 @@
 package plan
 
-import "github.com/tunemesh/tunemesh/contract"
+import "github.com/tunemesh/tunemesh/api/contract"
 
 // computeOf chooses the arithmetic for products with the frozen weights. The reason is
 // empty if the config sets it. c must have its final base precision. Auto is f32 on every

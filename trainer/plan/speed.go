@@ -1,6 +1,6 @@
 package plan
 
-import "github.com/tunemesh/tunemesh/contract"
+import "github.com/tunemesh/tunemesh/api/contract"
 
 // Speed estimates how fast a training runs.
 type Speed struct {

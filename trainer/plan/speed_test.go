@@ -3,7 +3,7 @@ package plan_test
 import (
 	"testing"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/plan"
 )
 

@@ -3,7 +3,7 @@ package plan
 import (
 	"fmt"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 // Torch describes how the engine peft trains: in one or more PyTorch processes,

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher/remote"
 )
 

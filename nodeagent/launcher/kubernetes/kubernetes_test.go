@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher/kubernetes"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher/kubernetes/kubetest"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher/launchtest"

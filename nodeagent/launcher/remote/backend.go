@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 // Backend is a cluster that runs workers. If it is an io.Closer, Launcher.Close closes it.

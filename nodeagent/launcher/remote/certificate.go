@@ -15,7 +15,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/tunemesh/tunemesh/atomicfile"
+	"github.com/tunemesh/tunemesh/internal/atomicfile"
 )
 
 // loadCertificate returns the certificate that workers know by its hash. It must stay the same when

@@ -18,7 +18,7 @@ import (
 
 	"github.com/shirou/gopsutil/v4/disk"
 
-	"github.com/tunemesh/tunemesh/atomicfile"
+	"github.com/tunemesh/tunemesh/internal/atomicfile"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
 )
 

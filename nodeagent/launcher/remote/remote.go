@@ -22,8 +22,8 @@ import (
 	"github.com/shirou/gopsutil/v4/disk"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/atomicfile"
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/atomicfile"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
 )
 

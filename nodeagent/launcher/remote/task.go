@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tunemesh/tunemesh/atomicfile"
+	"github.com/tunemesh/tunemesh/internal/atomicfile"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
 )
 

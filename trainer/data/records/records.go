@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"slices"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/data/clean"
 	"github.com/tunemesh/tunemesh/trainer/data/ordered"
 	"github.com/tunemesh/tunemesh/trainer/data/pii"

@@ -6,7 +6,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 // csvReader reads CSV and TSV. It splits a record directly if it has no quotes and lies

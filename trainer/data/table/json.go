@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 // jsonReader reads JSON objects: one per line (JSONL), or from an array or a sequence of

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 // Kinds of files.

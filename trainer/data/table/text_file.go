@@ -6,7 +6,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 // TextColumn is the name of the only column of a plain text file.

@@ -7,7 +7,7 @@ import (
 	"math"
 	"runtime"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/engine"
 	"github.com/tunemesh/tunemesh/trainer/lm/kernel"
 	"github.com/tunemesh/tunemesh/trainer/lm/model"

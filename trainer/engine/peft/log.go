@@ -5,7 +5,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 // logLines logs the output of the Python process line by line and keeps the last lines.

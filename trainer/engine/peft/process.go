@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
 )
 

@@ -3,7 +3,7 @@ package weights
 import (
 	"fmt"
 
-	"github.com/tunemesh/tunemesh/atomicfile"
+	"github.com/tunemesh/tunemesh/internal/atomicfile"
 )
 
 // Tensor is a tensor with its data, little-endian and row-major.

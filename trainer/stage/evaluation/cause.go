@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/plan"
 	"github.com/tunemesh/tunemesh/trainer/stage/training"
 )

@@ -3,7 +3,7 @@ package evaluation
 import (
 	"strings"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 // comparisons compares the models and the baseline by all metrics of the task. The first one

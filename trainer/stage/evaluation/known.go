@@ -7,7 +7,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/data/alike"
 	"github.com/tunemesh/tunemesh/trainer/data/sample"
 )

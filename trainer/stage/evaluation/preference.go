@@ -3,7 +3,7 @@ package evaluation
 import (
 	"context"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/data/sample"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tunemesh/tunemesh/atomicfile"
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/atomicfile"
 	"github.com/tunemesh/tunemesh/trainer/data/table"
 	"github.com/tunemesh/tunemesh/trainer/stage/progress"
 	"github.com/tunemesh/tunemesh/trainer/stage/training"

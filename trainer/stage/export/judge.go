@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 // Judged is the result of checking a file with the judge program (contract.EnvExportJudge).

@@ -9,7 +9,7 @@ import (
 	"testing"
 	gotemplate "text/template"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/lm/template"
 	"github.com/tunemesh/tunemesh/trainer/lm/tokenizer"
 	"github.com/tunemesh/tunemesh/trainer/lm/weights"

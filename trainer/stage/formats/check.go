@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/lm/weights"
 	"github.com/tunemesh/tunemesh/trainer/lm/weights/gguf"
 	"github.com/tunemesh/tunemesh/trainer/tuned"

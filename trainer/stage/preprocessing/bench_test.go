@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/examples/tickets"
 	"github.com/tunemesh/tunemesh/trainer/stage/dataset"
 	"github.com/tunemesh/tunemesh/trainer/stage/preprocessing"

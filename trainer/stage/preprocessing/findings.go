@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/data/clean"
 	"github.com/tunemesh/tunemesh/trainer/data/records"
 	"github.com/tunemesh/tunemesh/trainer/data/table"

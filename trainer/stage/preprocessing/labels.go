@@ -3,7 +3,7 @@ package preprocessing
 import (
 	"fmt"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/data/records"
 	"github.com/tunemesh/tunemesh/trainer/data/table"
 	"github.com/tunemesh/tunemesh/trainer/lm/template"

@@ -3,7 +3,7 @@ package preprocessing
 import (
 	"fmt"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 // note is something about a row that the user must know.

@@ -15,7 +15,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/examples"
 	"github.com/tunemesh/tunemesh/examples/tickets"
 	"github.com/tunemesh/tunemesh/trainer/data/clean"

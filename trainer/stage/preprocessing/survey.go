@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/data/clean"
 	"github.com/tunemesh/tunemesh/trainer/data/pii"
 	"github.com/tunemesh/tunemesh/trainer/data/profile"

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 // Log holds the events that a stage wrote.

@@ -5,8 +5,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/tunemesh/tunemesh/assistant"
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/assistant"
 	"github.com/tunemesh/tunemesh/trainer/plan"
 	"github.com/tunemesh/tunemesh/trainer/stage/training/watch"
 )

@@ -3,7 +3,7 @@ package training
 import (
 	"context"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/engine"
 	"github.com/tunemesh/tunemesh/trainer/engine/native"
 	"github.com/tunemesh/tunemesh/trainer/engine/peft"

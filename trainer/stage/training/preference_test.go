@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/data/sample"
 	"github.com/tunemesh/tunemesh/trainer/stage/stagetest"
 	"github.com/tunemesh/tunemesh/trainer/stage/training"

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/stage/training"
 	"github.com/tunemesh/tunemesh/trainer/stage/training/history"
 )

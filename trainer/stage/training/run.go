@@ -8,8 +8,8 @@ import (
 	"runtime/debug"
 	"time"
 
-	"github.com/tunemesh/tunemesh/contract"
-	"github.com/tunemesh/tunemesh/failpoint"
+	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/failpoint"
 	"github.com/tunemesh/tunemesh/trainer/lm/memory"
 	"github.com/tunemesh/tunemesh/trainer/lm/preference"
 	"github.com/tunemesh/tunemesh/trainer/stage/progress"

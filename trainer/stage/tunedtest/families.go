@@ -3,7 +3,7 @@ package tunedtest
 import (
 	"testing"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
 	"github.com/tunemesh/tunemesh/trainer/stage/dataset"
 	"github.com/tunemesh/tunemesh/trainer/stage/preprocessing"

@@ -5,7 +5,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/data/clean"
 	"github.com/tunemesh/tunemesh/trainer/data/pii"
 	"github.com/tunemesh/tunemesh/trainer/data/records"

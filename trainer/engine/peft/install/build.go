@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 const envPrefix = "env-"

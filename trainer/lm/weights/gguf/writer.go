@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/tunemesh/tunemesh/atomicfile"
+	"github.com/tunemesh/tunemesh/internal/atomicfile"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/tunemesh/tunemesh/contract"
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 // Codes of the alarms.
