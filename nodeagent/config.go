@@ -29,7 +29,7 @@ type ControlPlane interface {
 	// Assignments returns all attempts that should run on the node. It waits until they are
 	// newer than index, or until wait is over.
 	Assignments(ctx context.Context, nodeID string, index uint64, wait time.Duration) (api.Assignments, error)
-	// AppendEvents sends lines of a stage's output. The acknowledgement says what the server
+	// AppendEvents sends lines of a stage's output. The acknowledgment says what the server
 	// has, even if there is also an error.
 	AppendEvents(ctx context.Context, fence uint64, b api.EventBatch) (api.EventAck, error)
 	// RequestUploads returns presigned PUT URLs.

@@ -70,9 +70,9 @@ func TestAStageReachesNothingButItsOwnAttempt(t *testing.T) {
 
 			server := x.start("sleep", "300")
 			agent := x.start(x.program, "agent", filepath.Join(x.dir, "agent"), plane.URL, c.env)
-			neighbour := shell(51, `echo private > notes; echo private > ../out/notes; sleep 300`)
-			neighbour.JobID = "01OTHER"
-			p.assign(neighbour)
+			neighbor := shell(51, `echo private > notes; echo private > ../out/notes; sleep 300`)
+			neighbor.JobID = "01OTHER"
+			p.assign(neighbor)
 			defer endStages(config(filepath.Join(x.dir, "agent")))
 			shim, other := processes(t, filepath.Join(x.dir, "agent"), 51)
 

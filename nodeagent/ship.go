@@ -50,7 +50,7 @@ type shipper struct {
 	bytes    int
 	held     uint64 // the server has all lines before this one
 	limit    int    // maximum events per call; small while looking for a refused one
-	archived bool   // from the last acknowledgement
+	archived bool   // from the last acknowledgment
 	heard    time.Time
 }
 

@@ -16,7 +16,7 @@ type Preview struct {
 	InputColumn   string   `json:"input_column"`
 	LabelColumn   string   `json:"label_column,omitempty"`
 	ContextColumn string   `json:"context_column,omitempty"`
-	ChatColumns   []string `json:"chat_columns,omitempty"` // with system messages, earlier turns, tools, rejected answers and judgements
+	ChatColumns   []string `json:"chat_columns,omitempty"` // with system messages, earlier turns, tools, rejected answers and judgments
 	SplitColumn   string   `json:"split_column,omitempty"` // tells which rows are for training, validation and test
 	Template      string   `json:"template,omitempty"`
 	Instruction   string   `json:"instruction,omitempty"`

@@ -2,7 +2,7 @@ package format
 
 import "strings"
 
-// Style colours text. The zero value leaves it unchanged.
+// Style colors text. The zero value leaves it unchanged.
 type Style struct{ On bool }
 
 func (s Style) paint(code, text string) string {
@@ -12,7 +12,7 @@ func (s Style) paint(code, text string) string {
 	return "\x1b[" + code + "m" + text + "\x1b[0m"
 }
 
-// The methods are named after the meaning of a colour, not its hue.
+// The methods are named after the meaning of a color, not its hue.
 func (s Style) Bold(t string) string  { return s.paint("1", t) }
 func (s Style) Faint(t string) string { return s.paint("2", t) }
 func (s Style) Good(t string) string  { return s.paint("32", t) }
@@ -20,7 +20,7 @@ func (s Style) Bad(t string) string   { return s.paint("31", t) }
 func (s Style) Warn(t string) string  { return s.paint("33", t) }
 func (s Style) Busy(t string) string  { return s.paint("36", t) }
 
-// State colours the name of a state of a job, stage or node. The text may be padded
+// State colors the name of a state of a job, stage or node. The text may be padded
 // with spaces.
 func (s Style) State(text string) string {
 	switch strings.TrimSpace(text) {

@@ -45,7 +45,7 @@ func isBidi(r rune) bool {
 	return (r >= '\u202A' && r <= '\u202E') || (r >= '\u2066' && r <= '\u2069')
 }
 
-// Width returns the number of terminal cells of s without colour codes.
+// Width returns the number of terminal cells of s without color codes.
 func Width(s string) int { return ansi.StringWidth(s) }
 
 // Cut shortens s to width cells and marks a cut with an ellipsis.

@@ -17,7 +17,7 @@ import (
 )
 
 // Options configures the output. The zero value means texts of 100 columns, whole tables and no
-// colour.
+// color.
 type Options struct {
 	Width      int // of texts
 	TableWidth int // tables are cut to it; 0 means never
@@ -26,7 +26,7 @@ type Options struct {
 	Ending bool
 }
 
-// Print writes the summary of a job to w, 100 columns wide and without colour. If
+// Print writes the summary of a job to w, 100 columns wide and without color. If
 // artifacts is nil, it lists the artifacts that the stages reported.
 func Print(w io.Writer, job api.JobDetail, artifacts []api.StageArtifact) error {
 	return Write(w, job, artifacts, Options{})

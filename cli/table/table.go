@@ -29,7 +29,7 @@ type Column struct {
 	Keep bool
 	// Middle cuts cells in the middle, for paths.
 	Middle bool
-	// Paint colours a padded cell.
+	// Paint colors a padded cell.
 	Paint func(string) string
 }
 

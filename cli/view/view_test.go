@@ -111,15 +111,15 @@ func TestLiveView(t *testing.T) {
 	golden(t, "live-narrow.golden", draw(training(), frame(60)))
 	f := frame(100)
 	f.Style.On = true
-	golden(t, "live-colour.golden", draw(training(), f))
+	golden(t, "live-color.golden", draw(training(), f))
 }
 
-func TestColoursDoNotChangeTheLayout(t *testing.T) {
+func TestColorsDoNotChangeTheLayout(t *testing.T) {
 	f := frame(100)
 	f.Style.On = true
 	for i, line := range training().Lines(f) {
 		if plain := training().Lines(frame(100))[i]; format.Width(line) != format.Width(plain) {
-			t.Errorf("line %d is %d cells wide with colours, %d without", i, format.Width(line), format.Width(plain))
+			t.Errorf("line %d is %d cells wide with colors, %d without", i, format.Width(line), format.Width(plain))
 		}
 	}
 }
@@ -140,7 +140,7 @@ func TestNoLineIsWiderThanTheScreen(t *testing.T) {
 		s.SetJob(j)
 		f := frame(rapid.IntRange(0, 200).Draw(t, "width"))
 		f.Height = rapid.IntRange(0, 50).Draw(t, "height")
-		f.Style.On = rapid.Bool().Draw(t, "colour")
+		f.Style.On = rapid.Bool().Draw(t, "color")
 		lines := s.Lines(f)
 		for _, line := range lines {
 			if w := format.Width(line); w > max(f.Width, 20) {

@@ -96,10 +96,10 @@ nodes{status="disconnected"} 0
 nodes{status="unseen"} 0
 `, "nodes", "attempts_unknown")
 	for name, value := range map[string]float64{"queue_depth": 1, "rq_queue_depth": 1, "queue_oldest_wait_seconds": 90, "attempts_running": 1} {
-		if got := labelled(t, r, name, "queue", api.KindCustom); got != value {
+		if got := labeled(t, r, name, "queue", api.KindCustom); got != value {
 			t.Errorf("%s{queue=custom} is %v, want %v", name, got, value)
 		}
-		if got := labelled(t, r, name, "queue", "training"); got != 0 {
+		if got := labeled(t, r, name, "queue", "training"); got != 0 {
 			t.Errorf("%s{queue=training} is %v, want 0", name, got)
 		}
 	}
@@ -112,7 +112,7 @@ func TestBackoffDoesNotCountAsWaiting(t *testing.T) {
 		RetryAt: t0.Add(time.Hour), Report: api.AttemptReport{State: api.AttemptFailed, Error: &api.StageError{Class: "transient", Code: "X", Retryable: true}}}}})
 	m.apply(state.CancelJob{JobID: "job_01J00000000000000000000001", At: t0})
 	r, _ := m.register(metrics.Config{})
-	if depth, wait := labelled(t, r, "queue_depth", "queue", "custom"), labelled(t, r, "queue_oldest_wait_seconds", "queue", "custom"); depth != 1 || wait != 0 {
+	if depth, wait := labeled(t, r, "queue_depth", "queue", "custom"), labeled(t, r, "queue_oldest_wait_seconds", "queue", "custom"); depth != 1 || wait != 0 {
 		t.Errorf("depth %v, oldest wait %v; want 1 and 0", depth, wait)
 	}
 }
@@ -127,11 +127,11 @@ func TestAFollowerReportsOnlyItsOwnMetrics(t *testing.T) {
 		}
 	}
 	for name, value := range map[string]float64{"raft_leader": 0, "raft_has_leader": 1, "raft_term": 3, "raft_commit_index": 8, "raft_applied_index": 7, "raft_last_contact_seconds": 1, "raft_voters": 3} {
-		if got := labelled(t, r, name, "", ""); got != value {
+		if got := labeled(t, r, name, "", ""); got != value {
 			t.Errorf("%s is %v, want %v", name, got, value)
 		}
 	}
-	if servers, agents := labelled(t, r, "gossip_members", "role", "server"), labelled(t, r, "gossip_members", "role", "agent"); servers != 3 || agents != 2 {
+	if servers, agents := labeled(t, r, "gossip_members", "role", "server"), labeled(t, r, "gossip_members", "role", "agent"); servers != 3 || agents != 2 {
 		t.Errorf("gossip_members of %v servers and %v agents, want 3 and 2", servers, agents)
 	}
 }
@@ -153,21 +153,21 @@ func TestRedisAndBucketMetricsAreReported(t *testing.T) {
 			return metrics.Objects{Count: 12, Bytes: 3456}, nil
 		},
 	})
-	if got := labelled(t, r, "redis_connected_clients", "", ""); got != 7 {
+	if got := labeled(t, r, "redis_connected_clients", "", ""); got != 7 {
 		t.Errorf("redis_connected_clients is %v", got)
 	}
 	down = true
-	if up := labelled(t, r, "redis_up", "", ""); up != 0 {
+	if up := labeled(t, r, "redis_up", "", ""); up != 0 {
 		t.Errorf("redis_up is %v while it is away", up)
 	}
 	deadline := time.Now().Add(5 * time.Second)
-	for labelled(t, r, "minio_bucket_objects_total", "bucket", "models") != 12 {
+	for labeled(t, r, "minio_bucket_objects_total", "bucket", "models") != 12 {
 		if time.Now().After(deadline) {
 			t.Fatal("the objects are never counted")
 		}
 		time.Sleep(time.Millisecond)
 	}
-	if got := labelled(t, r, "minio_bucket_usage_bytes", "bucket", "models"); got != 3456 {
+	if got := labeled(t, r, "minio_bucket_usage_bytes", "bucket", "models"); got != 3456 {
 		t.Errorf("bytes %v", got)
 	}
 }
@@ -183,11 +183,11 @@ func TestAServerReportsItsStoreDiskAndCertificate(t *testing.T) {
 	})
 	for name, value := range map[string]float64{"object_store_up": 1, "server_disk_free_bytes": 3 << 30, "server_disk_size_bytes": 10 << 30,
 		"certificate_expiry_timestamp_seconds": float64(t0.Add(time.Hour).Unix())} {
-		if got := labelled(t, r, name, "", ""); got != value {
+		if got := labeled(t, r, name, "", ""); got != value {
 			t.Errorf("%s is %v, want %v", name, got, value)
 		}
 	}
-	if up = false; labelled(t, r, "object_store_up", "", "") != 0 {
+	if up = false; labeled(t, r, "object_store_up", "", "") != 0 {
 		t.Error("object_store_up is 1 while the store is away")
 	}
 }
@@ -202,11 +202,11 @@ func TestOnlyNodesThatShouldWorkCountAsSilent(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = got.Close() }()
-	if n := labelled(t, r, "nodes_silent", "", ""); n != 1 {
+	if n := labeled(t, r, "nodes_silent", "", ""); n != 1 {
 		t.Errorf("nodes_silent is %v, want 1", n)
 	}
 	m.apply(state.SetDrain{NodeID: "n1", Drain: true})
-	if n := labelled(t, r, "nodes_silent", "", ""); n != 0 {
+	if n := labeled(t, r, "nodes_silent", "", ""); n != 0 {
 		t.Errorf("nodes_silent is %v with a drained node, want 0", n)
 	}
 }
@@ -221,7 +221,7 @@ func TestDispatchIsObserved(t *testing.T) {
 	got.Lost("training")
 	got.Ended("training", api.AttemptSucceeded, 40*time.Second)
 	for name, label := range map[string]string{"scheduler_placements_total": "queue", "scheduler_placements_refused_total": "", "lease_expiries_total": "", "attempts_lost_total": "queue"} {
-		if v := labelled(t, r, name, label, "training"); v != 1 {
+		if v := labeled(t, r, name, label, "training"); v != 1 {
 			t.Errorf("%s is %v, want 1", name, v)
 		}
 	}
@@ -253,8 +253,8 @@ func TestDispatchIsObserved(t *testing.T) {
 	}
 }
 
-// labelled returns the value of a series with a label, or 0 if there is none.
-func labelled(t *testing.T, r prometheus.Gatherer, name, label, value string) float64 {
+// labeled returns the value of a series with a label, or 0 if there is none.
+func labeled(t *testing.T, r prometheus.Gatherer, name, label, value string) float64 {
 	t.Helper()
 	families, err := r.Gather()
 	if err != nil {
@@ -284,13 +284,13 @@ func TestBackupsAreReportedOnceTheyAreScheduled(t *testing.T) {
 		t.Errorf("%d metrics without a schedule, %v", n, err)
 	}
 	m.apply(state.SetBackupSchedule{Schedule: api.BackupSchedule{Every: "24h", Recipients: []string{"age1x"}, Bucket: true}})
-	if at := labelled(t, r, age, "", ""); at != 0 {
+	if at := labeled(t, r, age, "", ""); at != 0 {
 		t.Errorf("before the first backup: %v", at)
 	}
 	m.apply(state.RecordBackup{Backup: api.Backup{Name: "x", TakenAt: t0, Bytes: 345}})
 	got.BackupFailed()
 	for name, want := range map[string]float64{age: float64(t0.Unix()), size: 345, "tunemesh_backup_failures_total": 1} {
-		if v := labelled(t, r, name, "", ""); v != want {
+		if v := labeled(t, r, name, "", ""); v != want {
 			t.Errorf("%s is %v, want %v", name, v, want)
 		}
 	}

@@ -207,7 +207,7 @@ type CreateModel struct {
 	Model   api.Model `json:"model"`
 	Replace bool      `json:"replace,omitempty"`
 	// Amend updates the description of a model whose files are the same:
-	// architecture, parameters, licence, source and whether it is bundled.
+	// architecture, parameters, license, source and whether it is bundled.
 	Amend bool `json:"amend,omitempty"`
 }
 

@@ -28,7 +28,7 @@ type Config struct {
 	Log     *slog.Logger
 }
 
-// DefaultModel has a permissive licence (Apache 2.0). Of the models tried, it is the smallest that kept
+// DefaultModel has a permissive license (Apache 2.0). Of the models tried, it is the smallest that kept
 // the findings right; the one with 360M parameters mixed up settings and commands.
 const DefaultModel = "smollm2:1.7b"
 

@@ -10,7 +10,7 @@ import (
 // curve has the figures of a loss over the steps of a training that do not depend on its scale.
 type curve struct {
 	points []api.MetricPoint
-	smooth []float64 // medians of a few neighbours
+	smooth []float64 // medians of a few neighbors
 	start  float64   // at the beginning
 	end    float64   // in the last fifth
 	lowest float64   // of smooth
@@ -112,7 +112,7 @@ func (c curve) unfinished() float64 {
 	return 0
 }
 
-// rough returns how much neighbouring points differ, compared with their height.
+// rough returns how much neighboring points differ, compared with their height.
 func (c curve) rough() float64 {
 	var steps []float64
 	for i := 1; i < len(c.points); i++ {
@@ -124,7 +124,7 @@ func (c curve) rough() float64 {
 	return median(steps)
 }
 
-// spikes returns the points that are far above their neighbours, which are as usual.
+// spikes returns the points that are far above their neighbors, which are as usual.
 func (c curve) spikes() (out []api.MetricPoint) {
 	const around = 6
 	for i, p := range c.points {

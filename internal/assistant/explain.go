@@ -82,7 +82,7 @@ func (r Run) tooEarly(n int) api.AdviceFinding {
 	return f
 }
 
-// tooFast recognises a learning rate that is too high: the loss is not a number, or has risen for a
+// tooFast recognizes a learning rate that is too high: the loss is not a number, or has risen for a
 // while instead of falling.
 func (r Run) tooFast(train, eval curve) (api.AdviceFinding, bool) {
 	f := api.AdviceFinding{Rule: "learning_rate_too_high", Confidence: 0.9}
@@ -138,7 +138,7 @@ func (r Run) tooFast(train, eval curve) (api.AdviceFinding, bool) {
 	return f, false
 }
 
-// stuck recognises a loss that has not fallen.
+// stuck recognizes a loss that has not fallen.
 func (r Run) stuck(train, eval curve) (api.AdviceFinding, bool) {
 	f := api.AdviceFinding{Rule: "plateau", Fix: "raise the learning rate; if that does not help, the answers may not follow from the texts", Confidence: 0.85, ConfigPatch: patch(r.Settings.faster())}
 	for _, n := range r.Notes {
@@ -171,7 +171,7 @@ func (r Run) stuck(train, eval curve) (api.AdviceFinding, bool) {
 	return f, true
 }
 
-// spiked recognises single steps with a very high loss.
+// spiked recognizes single steps with a very high loss.
 func (r Run) spiked(train curve) (api.AdviceFinding, bool) {
 	f := api.AdviceFinding{Rule: "spike", Fix: "look at the rows of that step: often one of them is damaged, very long or in another language", Confidence: 0.85}
 	for _, n := range r.Notes {
@@ -287,7 +287,7 @@ func (r Run) fit(train, eval curve, outcome string) api.AdviceFinding {
 	return f
 }
 
-// noisy recognises labels that contradict each other. The curve alone cannot tell them from a hard task:
+// noisy recognizes labels that contradict each other. The curve alone cannot tell them from a hard task:
 // what counts is how often a text that occurs again has another label.
 func (r Run) noisy() (api.AdviceFinding, bool) {
 	same := 0.0

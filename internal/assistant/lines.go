@@ -35,8 +35,8 @@ const (
 // a process, in the log of a job the stage, and the frame around a group of exceptions.
 var before = regexp.MustCompile(`^(?:\[?(?:\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z|[+-]\d\d:?\d\d)?\]?\s+)?((?:STATE|METRIC|DEBUG|INFO|WARN|ERROR)\s{2,}\S+\s+)?(?:std(?:err|out)(?::| [FP])\s*)?(?:(\[(?:rank|default)\d+\]|\[\d+,\d+\]<std\w+>|\d{1,4}):\s?)?(?:\s+\| )?`)
 
-// colours matches the codes with which programs colour what they print.
-var colours = regexp.MustCompile(`\x1b\[[\d;]*[A-Za-z]`)
+// colors matches the codes with which programs color what they print.
+var colors = regexp.MustCompile(`\x1b\[[\d;]*[A-Za-z]`)
 
 var (
 	warns = regexp.MustCompile(`Warning: |\bWARN(?:ING)?\b|^\s*(?:warnings\.)?warn\(|^\[W\d* |\b[WI] tensorflow/|\b[WE] external/local_xla|pip's dependency resolver|which is incompatible\.$|silently ignoring|(?i:\bretrying\b|will retry)`)
@@ -63,7 +63,7 @@ func read(lines []Line) []raised {
 	for i := range lines {
 		l := &lines[i]
 		l.Text = strings.ToValidUTF8(l.Text[:min(len(l.Text), longestLine)], "")
-		l.Text = colours.ReplaceAllString(l.Text, "")
+		l.Text = colors.ReplaceAllString(l.Text, "")
 		if i := strings.LastIndexByte(l.Text, '\r'); i >= 0 && strings.TrimSpace(l.Text[i:]) != "" {
 			l.Text = l.Text[i+1:] // a progress bar writes over itself
 		}

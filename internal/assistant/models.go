@@ -2,7 +2,7 @@ package assistant
 
 import "github.com/tunemesh/tunemesh/trainer/plan"
 
-// Known is a base model that can be pulled from a hub, with a permissive licence.
+// Known is a base model that can be pulled from a hub, with a permissive license.
 type Known struct {
 	Name      string // on the hub
 	License   string

@@ -30,7 +30,7 @@ func Rewrite(p profile.Profile, name string, data []byte, accepted []Proposal) (
 		case !touched:
 			return r.line, nil
 		case a.Better != "":
-			return relabelled(p.Format, f.columns, r.cells, r.line, p.Roles.Target.Column, a.Better)
+			return relabeled(p.Format, f.columns, r.cells, r.line, p.Roles.Target.Column, a.Better)
 		}
 		return nil, nil
 	})
@@ -105,8 +105,8 @@ func lineStarts(data []byte) []int {
 	return starts
 }
 
-// relabelled returns a row with another label.
-func relabelled(f table.Format, columns, cells []string, line []byte, column, label string) ([]byte, error) {
+// relabeled returns a row with another label.
+func relabeled(f table.Format, columns, cells []string, line []byte, column, label string) ([]byte, error) {
 	if f.Kind == table.JSONL {
 		key, err := json.Marshal(column)
 		if err != nil {

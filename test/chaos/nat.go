@@ -121,8 +121,8 @@ func (n *namespace) listening() ([]string, error) {
 	return ports, err
 }
 
-// dialled returns the remote end of each established connection, except loopback.
-func (n *namespace) dialled() ([]string, error) {
+// dialed returns the remote end of each established connection, except loopback.
+func (n *namespace) dialed() ([]string, error) {
 	lines, err := n.sockets("-t", "state", "established") // columns: two queues, local, peer
 	var remote []string
 	for _, f := range lines {

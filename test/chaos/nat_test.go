@@ -43,8 +43,8 @@ func TestAnAgentBehindNATIsAFullMember(t *testing.T) {
 	watch := m.watchNodes(t, "a1", "a2")
 	joined := time.Now()
 
-	m.cannotBeDialled(t, "office", "a1")
-	m.cannotBeDialled(t, "home", "a2")
+	m.cannotBeDialed(t, "office", "a1")
+	m.cannotBeDialed(t, "home", "a2")
 	m.unknownToGossip(t, office)
 	t.Logf("by gossip: %v", m.gossip(t))
 
@@ -62,7 +62,7 @@ func TestAnAgentBehindNATIsAFullMember(t *testing.T) {
 		w.readsOn(t, p, 20)
 	}
 	leader = m.leaderOf(t, office)
-	t.Logf("connections: office %v, home %v", m.dialled(t, office), m.dialled(t, home))
+	t.Logf("connections: office %v, home %v", m.dialed(t, office), m.dialed(t, home))
 	leader.kill(2500 * time.Millisecond)
 	killed := time.Now()
 	for _, p := range running {
@@ -200,9 +200,9 @@ func (m *mesh) joinByPaste(t *testing.T, name string, at *member) *member {
 	return a
 }
 
-// cannotBeDialled checks that a port which answers the router answers nobody else, neither at the
+// cannotBeDialed checks that a port which answers the router answers nobody else, neither at the
 // router's address nor at its own.
-func (m *mesh) cannotBeDialled(t *testing.T, router, inside string) {
+func (m *mesh) cannotBeDialed(t *testing.T, router, inside string) {
 	t.Helper()
 	r, h := m.hosts[router], m.hosts[inside]
 	if err := command("ip", "-n", m.hosts["client"].name, "route", "add", h.ip, "via", r.ip); err != nil {
@@ -272,10 +272,10 @@ func (w *workload) readsOn(t *testing.T, p *planned, more int) {
 	}
 }
 
-// dialled returns the names and ports an agent is connected to, one for each connection.
-func (m *mesh) dialled(t *testing.T, a *member) (out []string) {
+// dialed returns the names and ports an agent is connected to, one for each connection.
+func (m *mesh) dialed(t *testing.T, a *member) (out []string) {
 	t.Helper()
-	remote, err := a.host.dialled()
+	remote, err := a.host.dialed()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -295,7 +295,7 @@ func (m *mesh) leaderOf(t *testing.T, a *member) *member {
 	t.Helper()
 	var leader *member
 	if err := m.eventually(30*time.Second, func() error {
-		to := m.dialled(t, a)
+		to := m.dialed(t, a)
 		leader = m.leader()
 		if leader != nil && slices.Contains(to, net.JoinHostPort(leader.name, httpPort)) {
 			return nil

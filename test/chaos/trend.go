@@ -18,7 +18,7 @@ type trend struct {
 }
 
 // fit finds the trend of values at the given times (in hours, rising). z is the width of the
-// interval to each side, in standard deviations. Neighbouring samples of a process are correlated,
+// interval to each side, in standard deviations. Neighboring samples of a process are correlated,
 // so the interval is widened as if there were fewer of them (Yue and Wang 2004, Water Resources
 // Management 18). With too few samples it is infinite.
 func fit(times, values []float64, z float64) trend {
@@ -70,7 +70,7 @@ func kendallVariance(values []float64) float64 {
 }
 
 // stretch is the factor by which correlation increases the variance: (1+r)/(1-r), where r is the
-// correlation of neighbours.
+// correlation of neighbors.
 func stretch(rest []float64) float64 {
 	mean := 0.0
 	for _, v := range rest {

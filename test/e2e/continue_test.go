@@ -16,7 +16,7 @@ import (
 // model card must name the first job.
 func TestAJobContinuesFromAnotherJobsAdapter(t *testing.T) {
 	m := newMesh(t)
-	rows := append([]byte("text,label\n"), labelled(80, "row %d,%s\n")...)
+	rows := append([]byte("text,label\n"), labeled(80, "row %d,%s\n")...)
 	pipeline := api.DefaultPipeline()
 	pipeline = api.Pipeline{Stages: pipeline.Stages[:4], Edges: pipeline.Edges[:3]}
 	first := m.submit(api.JobSpec{

@@ -18,7 +18,7 @@ func untilTraining() *api.Pipeline {
 	return &api.Pipeline{Stages: p.Stages[:3], Edges: p.Edges[:2]}
 }
 
-func labelled(n int, format string) []byte {
+func labeled(n int, format string) []byte {
 	var b bytes.Buffer
 	for i := range n {
 		fmt.Fprintf(&b, format, i, []string{"fruit", "tool"}[i%2])
@@ -39,9 +39,9 @@ func TestTypicalFilesWork(t *testing.T) {
 	w.Flush()
 	files := map[string][]byte{
 		"crlf-quoted.csv": quoted.Bytes(),
-		"bom.csv":         append([]byte("\xef\xbb\xbftext,label\n"), labelled(40, "row %d,%s\n")...),
-		"tabs.tsv":        append([]byte("text\tlabel\n"), labelled(40, "row %d\t%s\n")...),
-		"lines.jsonl":     labelled(40, "{\"text\":\"row %d\",\"label\":%q}\n"),
+		"bom.csv":         append([]byte("\xef\xbb\xbftext,label\n"), labeled(40, "row %d,%s\n")...),
+		"tabs.tsv":        append([]byte("text\tlabel\n"), labeled(40, "row %d\t%s\n")...),
+		"lines.jsonl":     labeled(40, "{\"text\":\"row %d\",\"label\":%q}\n"),
 	}
 	jobs := map[string]string{}
 	for name, data := range files {
@@ -57,7 +57,7 @@ func TestTypicalFilesWork(t *testing.T) {
 // Broken files are refused once, with the place of the error, before any training.
 func TestBadFilesAreRefusedWithRowAndColumn(t *testing.T) {
 	m := newMesh(t)
-	good := string(labelled(40, "row %d,%s\n"))
+	good := string(labeled(40, "row %d,%s\n"))
 	tests := []struct {
 		name   string
 		data   string
@@ -73,7 +73,7 @@ func TestBadFilesAreRefusedWithRowAndColumn(t *testing.T) {
 		{"missing-column.csv", "text,label\n" + good, `{"label_column":"category"}`, "", 0, "category"},
 		{"one-class.csv", "text,label\n" + strings.ReplaceAll(good, "tool", "fruit"), "", "", 0, "class"},
 		{"huge-cell.csv", "text,label\n" + good + strings.Repeat("x", 10<<20) + ",tool\n", "", "", 42, ""},
-		{"half.jsonl", string(labelled(40, "{\"text\":\"row %d\",\"label\":%q}\n")) + "{\"text\":\"hal", "", "", 41, ""},
+		{"half.jsonl", string(labeled(40, "{\"text\":\"row %d\",\"label\":%q}\n")) + "{\"text\":\"hal", "", "", 41, ""},
 	}
 	ids := make([]string, len(tests))
 	for i, tt := range tests {

@@ -20,7 +20,7 @@ func TestTheNodesCheckCommandCanRejectAnExport(t *testing.T) {
 		pipeline.Stages[i].MaxAttempts = 1
 	}
 	job := m.submit(api.JobSpec{
-		DatasetID: m.upload("rows.csv", append([]byte("text,label\n"), labelled(80, "row %d,%s\n")...)).ID, Pipeline: &pipeline,
+		DatasetID: m.upload("rows.csv", append([]byte("text,label\n"), labeled(80, "row %d,%s\n")...)).ID, Pipeline: &pipeline,
 		Config: json.RawMessage(`{"training":{"max_steps":2},"evaluation":{"max_samples":4},"export":{"gguf":["q8_0"]}}`),
 	})
 	done := m.await(job.ID, 3*time.Minute)

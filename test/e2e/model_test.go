@@ -37,7 +37,7 @@ func TestAnImportedModelIsTrained(t *testing.T) {
 	pipeline := api.DefaultPipeline()
 	pipeline = api.Pipeline{Stages: pipeline.Stages[:4], Edges: pipeline.Edges[:3]}
 	job := m.submit(api.JobSpec{
-		DatasetID: m.upload("rows.csv", append([]byte("text,label\n"), labelled(80, "row %d,%s\n")...)).ID, Pipeline: &pipeline,
+		DatasetID: m.upload("rows.csv", append([]byte("text,label\n"), labeled(80, "row %d,%s\n")...)).ID, Pipeline: &pipeline,
 		Config: json.RawMessage(`{"model":"my-model","training":{"max_steps":2}}`),
 	})
 	if done := m.await(job.ID, 2*time.Minute); done.State != api.JobSucceeded || done.Model != "my-model" {

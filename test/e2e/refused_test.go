@@ -13,7 +13,7 @@ import (
 // If validation refuses the data, its report is kept with the dead letter and can be downloaded.
 func TestTheReportOnRefusedDataCanBeFetched(t *testing.T) {
 	m := newMesh(t)
-	ds := m.upload("one-class.csv", []byte("text,label\n"+strings.ReplaceAll(string(labelled(40, "row %d,%s\n")), "tool", "fruit")))
+	ds := m.upload("one-class.csv", []byte("text,label\n"+strings.ReplaceAll(string(labeled(40, "row %d,%s\n")), "tool", "fruit")))
 	job := m.await(m.submit(api.JobSpec{DatasetID: ds.ID}).ID, time.Minute)
 	if s := stage(t, job, "validation"); job.State != api.JobFailed || s.State != api.StageFailed {
 		t.Fatalf("job is %s, validation %s: %s", job.State, s.State, pretty(job.Stages))

@@ -28,9 +28,9 @@ func TestSameLogitsWithAdapter(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := families(tok.VocabSize())
-	all["rank-stabilised"] = all["llama"]
+	all["rank-stabilized"] = all["llama"]
 	for name, config := range all {
-		rs, maxKL := name == "rank-stabilised", 1e-8
+		rs, maxKL := name == "rank-stabilized", 1e-8
 		if config["model_type"] == "gemma3_text" {
 			maxKL = 1e-5 // see TestEveryArchitecture
 		}

@@ -115,7 +115,7 @@ func TestLoad(t *testing.T) {
 	jobs := r.submit()
 	t.Logf("%d clients submitted %d jobs with two stages a second, %.0f a second were done", p.submitters, p.rate, float64(len(jobs))/time.Since(began).Seconds())
 	views()
-	t.Logf("from submit to acknowledgement: %v", &r.commit)
+	t.Logf("from submit to acknowledgment: %v", &r.commit)
 	t.Logf("from submit to assignment at the node: %v", &r.assigned)
 	t.Logf("from the end of a stage to the assignment of the next: %v", &r.between)
 	t.Logf("from a line to each of %d readers: %v", p.viewers, seen)

@@ -13,9 +13,9 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 )
 
-// labelled returns up to each rows of every wanted label of a file in Orange's format, which begins with
+// labeled returns up to each rows of every wanted label of a file in Orange's format, which begins with
 // three rows about its columns. Without labels, it takes all.
-func labelled(t *testing.T, data []byte, text, label, each int, labels ...string) []byte {
+func labeled(t *testing.T, data []byte, text, label, each int, labels ...string) []byte {
 	t.Helper()
 	r := csv.NewReader(bytes.NewReader(data))
 	r.Comma, r.LazyQuotes, r.FieldsPerRecord = '\t', true, -1
@@ -52,9 +52,9 @@ func TestSuggestedSettingsAreAsGoodAsTheDefaults(t *testing.T) {
 		name string
 		data []byte
 	}{
-		{"reuters", labelled(t, reuters.read(t), 1, 0, 150)},
-		{"tweets", labelled(t, tweets.read(t), 9, 7, 600)},
-		{"newsgroups", labelled(t, news.read(t), 1, 0, 250, "sci.space", "rec.autos", "talk.politics.guns", "comp.graphics")},
+		{"reuters", labeled(t, reuters.read(t), 1, 0, 150)},
+		{"tweets", labeled(t, tweets.read(t), 9, 7, 600)},
+		{"newsgroups", labeled(t, news.read(t), 1, 0, 250, "sci.space", "rec.autos", "talk.politics.guns", "comp.graphics")},
 	} {
 		path := filepath.Join(t.TempDir(), c.name+".csv")
 		if err := os.WriteFile(path, c.data, 0o600); err != nil {

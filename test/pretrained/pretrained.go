@@ -11,7 +11,7 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/importer/hub"
 )
 
-// SmolLM2 is a small chat model under the Apache licence, as `tunemesh model pull` takes it.
+// SmolLM2 is a small chat model under the Apache license, as `tunemesh model pull` takes it.
 const SmolLM2 = "hf:HuggingFaceTB/SmolLM2-135M-Instruct"
 
 var (

@@ -21,7 +21,7 @@ func (m *maker) collect() error {
 		if err := copyFile("LICENSE", filepath.Join(dir, "LICENSE")); err != nil {
 			return err
 		}
-		if err := licences(m.program(t), filepath.Join(dir, "LICENSES.txt")); err != nil {
+		if err := licenses(m.program(t), filepath.Join(dir, "LICENSES.txt")); err != nil {
 			return err
 		}
 		if t.os == "windows" {
@@ -60,10 +60,10 @@ func (m *maker) completions(dir string) error {
 	return nil
 }
 
-var licenceFile = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice|patents)`)
+var licenseFile = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice|patents)`)
 
-// licences writes the licences of all modules in a program to one file, as most of them demand.
-func licences(program, to string) error {
+// licenses writes the licenses of all modules in a program to one file, as most of them demand.
+func licenses(program, to string) error {
 	info, err := buildinfo.ReadFile(program)
 	if err != nil {
 		return err
@@ -78,18 +78,18 @@ func licences(program, to string) error {
 		where[path] = dir
 	}
 	var all bytes.Buffer
-	fmt.Fprintln(&all, "Tunemesh contains these modules. Their licences follow.")
+	fmt.Fprintln(&all, "Tunemesh contains these modules. Their licenses follow.")
 	for _, d := range info.Deps {
 		fmt.Fprintln(&all, "  "+d.Path, d.Version)
 	}
 	for _, d := range info.Deps {
 		files, err := os.ReadDir(where[d.Path])
 		if err != nil {
-			return fmt.Errorf("the licence of %s: %w", d.Path, err)
+			return fmt.Errorf("the license of %s: %w", d.Path, err)
 		}
-		files = slices.DeleteFunc(files, func(f os.DirEntry) bool { return f.IsDir() || !licenceFile.MatchString(f.Name()) })
+		files = slices.DeleteFunc(files, func(f os.DirEntry) bool { return f.IsDir() || !licenseFile.MatchString(f.Name()) })
 		if len(files) == 0 {
-			return fmt.Errorf("%s has no file with its licence in %s", d.Path, where[d.Path])
+			return fmt.Errorf("%s has no file with its license in %s", d.Path, where[d.Path])
 		}
 		for _, f := range files {
 			text, err := os.ReadFile(filepath.Join(where[d.Path], f.Name()))

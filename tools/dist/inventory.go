@@ -10,10 +10,10 @@ import (
 
 const cyclonedx = "github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.9.0"
 
-// unrecognized lists the licences of modules whose text the tool does not recognize.
+// unrecognized lists the licenses of modules whose text the tool does not recognize.
 var unrecognized = map[string]string{"github.com/hashicorp/go-metrics": "MIT"}
 
-// inventories writes which modules a program contains, with their versions and licences (an SBOM in the
+// inventories writes which modules a program contains, with their versions and licenses (an SBOM in the
 // format CycloneDX).
 func (m *maker) inventories() error {
 	program, err := m.tool("cyclonedx-gomod", cyclonedx)
@@ -35,7 +35,7 @@ func (m *maker) inventories() error {
 }
 
 // amend replaces the time of an inventory by that of the commit, and checks that every module has a
-// licence.
+// license.
 func (m *maker) amend(file string) error {
 	data, err := os.ReadFile(file)
 	if err != nil {
@@ -52,11 +52,11 @@ func (m *maker) amend(file string) error {
 			continue
 		}
 		name := module["name"].(string)
-		licence := unrecognized[name]
-		if licence == "" {
-			return fmt.Errorf("the licence of %s is not recognized: read it, and add it to the list in tools/dist/inventory.go", name)
+		license := unrecognized[name]
+		if license == "" {
+			return fmt.Errorf("the license of %s is not recognized: read it, and add it to the list in tools/dist/inventory.go", name)
 		}
-		module["licenses"] = []any{map[string]any{"license": map[string]any{"id": licence}}}
+		module["licenses"] = []any{map[string]any{"license": map[string]any{"id": license}}}
 	}
 	if data, err = json.MarshalIndent(all, "", "  "); err != nil {
 		return err

@@ -87,11 +87,11 @@ func run() error {
 		do   func() error
 	}{
 		{"compile " + *targets, m.compile},
-		{"collect licences, completions and services", m.collect},
+		{"collect licenses, completions and services", m.collect},
 		{"write archives", m.archives},
 		{"write the installer and the files for Macs", m.installers},
 		{"write packages", m.packages},
-		{"list all modules with their licences", m.inventories},
+		{"list all modules with their licenses", m.inventories},
 		{"sign", m.sign},
 	}
 	for _, s := range steps {

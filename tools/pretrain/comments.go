@@ -13,8 +13,8 @@ import (
 
 // GoComments returns the prose of the comments in the Go files below root
 // (GOROOT/src), one document per comment, in the order of the paths. It skips
-// licence headers, code blocks, generated files, test data and vendored packages,
-// which have other licences. Go's own sources are BSD-3-Clause.
+// license headers, code blocks, generated files, test data and vendored packages,
+// which have other licenses. Go's own sources are BSD-3-Clause.
 func GoComments(root string) ([]string, error) {
 	var docs []string
 	seen := map[string]bool{}

@@ -20,6 +20,6 @@ func TestTheConstantsOfTheBundledModelAreCorrect(t *testing.T) {
 		t.Fatal(err)
 	}
 	if found.Parameters != bundled.MiniParameters || found.License != bundled.MiniLicense {
-		t.Errorf("the model has %d parameters and the licence %q", found.Parameters, found.License)
+		t.Errorf("the model has %d parameters and the license %q", found.Parameters, found.License)
 	}
 }

@@ -12,7 +12,7 @@ import (
 // of at most budget tokens, and returns their indexes. It uses first-fit decreasing, which
 // gives few micro-batches. A sample longer than budget gets its own. With padded, for an
 // engine that pads all rows to the longest one, padding counts too, and only samples of
-// neighbouring length share a micro-batch. The result depends only on the arguments; the
+// neighboring length share a micro-batch. The result depends only on the arguments; the
 // longest sample of each micro-batch comes first.
 func Pack(lengths []int, budget int, padded bool) [][]int {
 	order := make([]int, len(lengths))

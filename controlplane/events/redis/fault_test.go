@@ -27,7 +27,7 @@ type sender struct {
 }
 
 // run sends until all lines are acknowledged. It then repeats the last batch to check the
-// acknowledgement.
+// acknowledgment.
 func (s *sender) run(t *testing.T, ctx context.Context, l events.Log) {
 	next := uint64(1)
 	for {

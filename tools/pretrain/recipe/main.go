@@ -20,7 +20,7 @@ import (
 	"github.com/tunemesh/tunemesh/tools/pretrain"
 )
 
-// The number of unlabelled tickets in the corpus, and their seed. The sample data
+// The number of unlabeled tickets in the corpus, and their seed. The sample data
 // uses another seed.
 const (
 	ticketLines = 12_000

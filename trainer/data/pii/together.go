@@ -83,7 +83,7 @@ func appendAll(found []Match, text, value string, kind Kind) []Match {
 	}
 }
 
-// joined reports whether a neighbouring character continues the value that ends with edge: a
+// joined reports whether a neighboring character continues the value that ends with edge: a
 // digit continues a number, a Latin letter or a digit an address.
 func joined(r rune, edge byte) bool {
 	return unicode.IsDigit(r) || isLetter(edge) && european(r)

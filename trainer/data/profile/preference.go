@@ -26,8 +26,8 @@ func saysTrueOrFalse(c *Column) bool {
 	return c.Filled > 0 && !c.MoreValues && c.Distinct <= 2 && !slices.ContainsFunc(c.Examples, func(v string) bool { return !strings.EqualFold(v, "true") && !strings.EqualFold(v, "false") })
 }
 
-// judgement returns the column that tells good answers from bad ones, or nil.
-func judgement(columns []Column) *Column {
+// judgment returns the column that tells good answers from bad ones, or nil.
+func judgment(columns []Column) *Column {
 	for i := range columns {
 		if c := &columns[i]; slices.Contains(markNames, plainName(c.Name)) && saysTrueOrFalse(c) {
 			return c
@@ -41,7 +41,7 @@ func (f finder) preferenceTask() (why string, ok bool) {
 	if chosen, rejected := f.target(chosenNames...), f.first(rejectedNames...); chosen != nil && rejected != nil && !chosen.Numeric {
 		return fmt.Sprintf("%q and %q have a better and a worse answer", chosen.Name, rejected.Name), true
 	}
-	mark := judgement(f.columns)
+	mark := judgment(f.columns)
 	if mark == nil || f.label >= 0 {
 		return "", false
 	}
@@ -62,9 +62,9 @@ func (f finder) preferenceRoles() (Roles, error) {
 	roles := Roles{System: f.extra(systemNames...), Tools: f.extra("tools", "functions"), Rejected: role(f.first(rejectedNames...))}
 	answers := chosenNames
 	if roles.Rejected.Column == "" {
-		roles.Judgement, answers = role(judgement(f.columns)), judgedNames
+		roles.Judgment, answers = role(judgment(f.columns)), judgedNames
 	}
-	if roles.Rejected.Column == "" && roles.Judgement.Column == "" {
+	if roles.Rejected.Column == "" && roles.Judgment.Column == "" {
 		return Roles{}, f.noPreference("no column has rejected answers, or says true or false about each answer")
 	}
 	roles.Target = role(f.first(answers...))
@@ -153,7 +153,7 @@ func (p *Profile) marks() *Column {
 	if p.Task != "chat" && p.Task != "completion" && p.Task != "qa" || p.Roles.Input.Column == "" && p.Roles.Messages.Column == "" {
 		return nil
 	}
-	if c := judgement(p.Columns); c != nil && !p.Roles.use(c.Name) {
+	if c := judgment(p.Columns); c != nil && !p.Roles.use(c.Name) {
 		return c
 	}
 	return nil

@@ -79,8 +79,8 @@ type Roles struct {
 	Tools   Role `json:"tools,omitzero"`   // the tools that the assistant can call
 
 	// Only for the task preference, one of them.
-	Rejected  Role `json:"rejected,omitzero"`  // worse answers than those in Target
-	Judgement Role `json:"judgement,omitzero"` // whether the answers in Target are good: true or false
+	Rejected Role `json:"rejected,omitzero"` // worse answers than those in Target
+	Judgment Role `json:"judgement,omitzero"` // whether the answers in Target are good: true or false
 
 	// Split tells which rows are for training, validation and test; see SplitOf.
 	Split Role `json:"split,omitzero"`
@@ -98,7 +98,7 @@ func (r Roles) All() []NamedRole {
 	all := []NamedRole{
 		{"system", r.System}, {"tools", r.Tools}, {"history", r.History}, {"messages", r.Messages},
 		{"input", r.Input}, {"context", r.Context}, {"target", r.Target},
-		{"rejected", r.Rejected}, {"judgement", r.Judgement}, {"split", r.Split},
+		{"rejected", r.Rejected}, {"judgment", r.Judgment}, {"split", r.Split},
 	}
 	return slices.DeleteFunc(all, func(n NamedRole) bool { return n.Column == "" })
 }

@@ -49,5 +49,5 @@ func (p Profile) Media() string {
 
 // use reports whether a role uses the column.
 func (r Roles) use(column string) bool {
-	return slices.ContainsFunc([]Role{r.Input, r.Target, r.Context, r.Messages, r.System, r.History, r.Tools, r.Rejected, r.Judgement, r.Split}, func(r Role) bool { return r.Column == column })
+	return slices.ContainsFunc([]Role{r.Input, r.Target, r.Context, r.Messages, r.System, r.History, r.Tools, r.Rejected, r.Judgment, r.Split}, func(r Role) bool { return r.Column == column })
 }

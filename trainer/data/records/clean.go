@@ -24,7 +24,7 @@ func (s *Source) clean(in *raw, out *Record) error {
 
 	var h maphash.Hash
 	h.SetSeed(s.seed)
-	for _, cell := range []string{in.input, in.context, in.messages, in.system, in.history, in.tools, in.rejected, in.judgement} {
+	for _, cell := range []string{in.input, in.context, in.messages, in.system, in.history, in.tools, in.rejected, in.judgment} {
 		h.WriteString(cell)
 		h.WriteByte(0)
 	}

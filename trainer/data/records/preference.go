@@ -23,7 +23,7 @@ func (s *Source) preference(in *raw, out *Record) error {
 	for _, part := range []struct {
 		role profile.Role
 		text string
-	}{{roles.Input, in.input}, {roles.Messages, in.messages}, {roles.Target, in.target}, {roles.Rejected, in.rejected}, {roles.Judgement, in.judgement}} {
+	}{{roles.Input, in.input}, {roles.Messages, in.messages}, {roles.Target, in.target}, {roles.Rejected, in.rejected}, {roles.Judgment, in.judgment}} {
 		if part.role.Column != "" && (clean.Blank(part.text) || empty(json.RawMessage(part.text))) {
 			return s.incomplete(in.row, part.role.Column, "the value is missing")
 		}
@@ -68,13 +68,13 @@ func (s *Source) preference(in *raw, out *Record) error {
 	}
 	out.Messages, out.Answer, out.Rejected, out.Unused = c.messages, len(c.messages)-len(answer), worse, c.unused
 	if !paired {
-		switch strings.ToLower(strings.TrimSpace(in.judgement)) {
+		switch strings.ToLower(strings.TrimSpace(in.judgment)) {
 		case "true":
 			out.Judged = sample.Good
 		case "false":
 			out.Judged = sample.Bad
 		default:
-			return s.incomplete(in.row, roles.Judgement.Column, fmt.Sprintf("the value is %.20q, want true for a good answer or false for a bad one", in.judgement))
+			return s.incomplete(in.row, roles.Judgment.Column, fmt.Sprintf("the value is %.20q, want true for a good answer or false for a bad one", in.judgment))
 		}
 	}
 	return nil

@@ -90,7 +90,7 @@ type raw struct {
 	index, row                       int64
 	input, target, context, messages string
 	system, history, tools           string
-	rejected, judgement, split       string
+	rejected, judgment, split        string
 }
 
 // Map calls work on batches of records in parallel, and sink on the results in the order
@@ -122,7 +122,7 @@ func (s *Source) read(yield func([]raw) error) error {
 	column := func(role profile.Role) int { return slices.Index(rows.Columns(), role.Column) }
 	input, target, context, messages := column(roles.Input), column(roles.Target), column(roles.Context), column(roles.Messages)
 	system, history, tools := column(roles.System), column(roles.History), column(roles.Tools)
-	rejected, judgement, split := column(roles.Rejected), column(roles.Judgement), column(roles.Split)
+	rejected, judgment, split := column(roles.Rejected), column(roles.Judgment), column(roles.Split)
 	cell := func(cells []string, i int) string {
 		if i < 0 {
 			return ""
@@ -140,7 +140,7 @@ func (s *Source) read(yield func([]raw) error) error {
 		}
 		r := raw{index: index, row: rows.Row(), input: cell(cells, input), target: cell(cells, target), context: cell(cells, context), messages: cell(cells, messages),
 			system: cell(cells, system), history: cell(cells, history), tools: cell(cells, tools),
-			rejected: cell(cells, rejected), judgement: cell(cells, judgement), split: cell(cells, split)}
+			rejected: cell(cells, rejected), judgment: cell(cells, judgment), split: cell(cells, split)}
 		for _, c := range cells { // a cell keeps its whole row in memory
 			size += len(c)
 		}

@@ -40,7 +40,7 @@ type Sample struct {
 	Judged string `json:"judged,omitempty"`
 }
 
-// Judgements of single answers.
+// Judgments of single answers.
 const (
 	Good = "good"
 	Bad  = "bad"

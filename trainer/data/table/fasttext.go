@@ -29,7 +29,7 @@ func looksLikeFastText(head []byte) bool {
 // fastTextReader reads a label and a text from each line.
 type fastTextReader struct {
 	*textReader
-	labelled [2]string
+	labeled [2]string
 }
 
 func (f *fastTextReader) Columns() []string { return []string{"label", TextColumn} }
@@ -49,6 +49,6 @@ func (f *fastTextReader) Next() ([]string, error) {
 			return nil, f.err
 		}
 	}
-	f.labelled = [2]string{label, text}
-	return f.labelled[:], nil
+	f.labeled = [2]string{label, text}
+	return f.labeled[:], nil
 }

@@ -65,7 +65,7 @@ func NewConfig(baseModel string, rank int, alpha, dropout float64, rsLoRA bool, 
 }
 
 // Scaling returns the factor applied to B·A: alpha/r, or alpha/√r with
-// rank-stabilised LoRA (arXiv 2312.03732).
+// rank-stabilized LoRA (arXiv 2312.03732).
 func (c Config) Scaling() float64 {
 	if c.UseRSLoRA {
 		return c.Alpha / math.Sqrt(float64(c.Rank))

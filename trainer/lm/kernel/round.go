@@ -91,7 +91,7 @@ func (e *Engine) roundTerms(products []Product) []Product {
 	return out
 }
 
-// pair returns two neighbours along k in 32 bits, the first one in the upper half. The
+// pair returns two neighbors along k in 32 bits, the first one in the upper half. The
 // type float32 is only a container.
 func pair(first, second uint16) float32 {
 	return math.Float32frombits(uint32(first)<<16 | uint32(second))

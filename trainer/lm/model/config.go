@@ -6,7 +6,7 @@ import (
 	"math"
 )
 
-// Config describes a decoder. A marshalled Config is a valid Hugging Face config.json.
+// Config describes a decoder. A marshaled Config is a valid Hugging Face config.json.
 type Config struct {
 	Architectures []string `json:"architectures"`
 	ModelType     string   `json:"model_type"`

@@ -27,7 +27,7 @@ func TestTrainingGivesTheSameBitsOnAnyNumberOfProcessors(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			train(t, m, optimiser(t, m), 0, 3)
+			train(t, m, optimizer(t, m), 0, 3)
 			runtime.GOMAXPROCS(old)
 			if first == nil {
 				first = values(m)
@@ -47,7 +47,7 @@ func TestTrainingGivesTheSameBitsOnAVX2AndAVX512(t *testing.T) {
 	run := func(isa kernel.ISA) []float32 {
 		m := withLoRA(t, midsize(), 0)
 		m.SetEngine(kernel.New(isa))
-		train(t, m, optimiser(t, m), 0, 3)
+		train(t, m, optimizer(t, m), 0, 3)
 		return values(m)
 	}
 	if !slices.Equal(run(kernel.AVX2), run(kernel.AVX512)) {
@@ -57,16 +57,16 @@ func TestTrainingGivesTheSameBitsOnAVX2AndAVX512(t *testing.T) {
 
 func TestAResumedTrainingEqualsAnUninterruptedOne(t *testing.T) {
 	whole := withLoRA(t, midsize(), 0.2)
-	train(t, whole, optimiser(t, whole), 0, 6)
+	train(t, whole, optimizer(t, whole), 0, 6)
 
 	first := withLoRA(t, midsize(), 0.2)
-	o := optimiser(t, first)
+	o := optimizer(t, first)
 	train(t, first, o, 0, 4)
 	second := withLoRA(t, midsize(), 0.2) // like in a new process: only Params and State carry over
 	for i, p := range second.Params() {
 		copy(p.Data, first.Params()[i].Data)
 	}
-	resumed := optimiser(t, second)
+	resumed := optimizer(t, second)
 	if err := resumed.Restore(o.State()); err != nil {
 		t.Fatal(err)
 	}

@@ -141,7 +141,7 @@ func (m *Model) gated(h, gate, up []float32) {
 	m.eng.GeGLU(h, gate, up)
 }
 
-// headNorm normalises every head of x in place if the architecture has this norm. It
+// headNorm normalizes every head of x in place if the architecture has this norm. It
 // keeps what the backward pass needs.
 func (m *Model) headNorm(n *norm, kept *normed, x []float32) {
 	if !n.present() {

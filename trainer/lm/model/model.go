@@ -8,7 +8,7 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/lm/kernel"
 )
 
-// Param is one trainable tensor. LossAndGrad adds to Grad; the optimiser reads Grad and
+// Param is one trainable tensor. LossAndGrad adds to Grad; the optimizer reads Grad and
 // updates Data in place.
 type Param struct {
 	// Name is Hugging Face's for weights ("model.norm.weight") and PEFT's for

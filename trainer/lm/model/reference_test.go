@@ -99,7 +99,7 @@ func (r *reference) norm(name string, x []float64) []float64 {
 
 func (r *reference) gemma() bool { return r.cfg.ModelType == "gemma3_text" }
 
-// headNorm normalises one head in place if the model has this norm.
+// headNorm normalizes one head in place if the model has this norm.
 func (r *reference) headNorm(name string, x []float64) {
 	if r.w[name] != nil {
 		copy(x, r.norm(name, x))

@@ -50,7 +50,7 @@ func rounding(t *testing.T, cfg model.Config, rounds bool) *model.Model {
 // curve trains repeatedly on the same batch and returns the mean loss of each step.
 func curve(t *testing.T, m *model.Model, steps int, rate float64, batch []model.Sequence) []float64 {
 	t.Helper()
-	o := optimiser(t, m)
+	o := optimizer(t, m)
 	var out []float64
 	for step := range steps {
 		m.ZeroGrad()
@@ -135,7 +135,7 @@ func TestRoundedTrainingGivesTheSameBitsOnAllOfAMD64(t *testing.T) {
 	for isa := kernel.AVX2; isa <= kernel.Best(); isa++ {
 		m := rounding(t, midsize(), true)
 		m.SetEngine(kernel.New(isa))
-		train(t, m, optimiser(t, m), 0, 4)
+		train(t, m, optimizer(t, m), 0, 4)
 		if first == nil {
 			first = values(m)
 		} else if !slices.Equal(first, values(m)) {

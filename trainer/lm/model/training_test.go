@@ -11,7 +11,7 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/lm/optim"
 )
 
-func optimiser(t *testing.T, m *model.Model) *optim.AdamW {
+func optimizer(t *testing.T, m *model.Model) *optim.AdamW {
 	t.Helper()
 	o, err := optim.NewAdamW(optimTensors(m), optim.DefaultAdamW())
 	if err != nil {
@@ -144,7 +144,7 @@ func TestDropoutGradientIsTheSlopeOfTheSameMask(t *testing.T) {
 	}
 }
 
-// End to end: an untrained model memorises two sequences and then generates them.
+// End to end: an untrained model memorizes two sequences and then generates them.
 func TestTrainingLearnsAndGenerationRecallsIt(t *testing.T) {
 	for _, e := range []*kernel.Engine{kernel.New(kernel.Pure), kernel.New(kernel.Best())} {
 		cfg := tiny(true)
@@ -167,7 +167,7 @@ func TestTrainingLearnsAndGenerationRecallsIt(t *testing.T) {
 				}
 			}
 		}
-		o := optimiser(t, m)
+		o := optimizer(t, m)
 		var mean float64
 		for range 120 {
 			m.ZeroGrad()

@@ -171,7 +171,7 @@ func (m *Model) parts(text int, content string) (out []part) {
 	return out
 }
 
-// names joins neighbouring words of one kind, also across a hyphen or an apostrophe. The first token of a
+// names joins neighboring words of one kind, also across a hyphen or an apostrophe. The first token of a
 // word decides, as in the training of these models.
 func (m *Model) names(text string, p part, scores []float32) (out []Name) {
 	at := 1

@@ -51,7 +51,7 @@ type AdamW struct {
 	step    int64
 }
 
-// NewAdamW returns an optimiser for the tensors. To resume from a checkpoint, pass
+// NewAdamW returns an optimizer for the tensors. To resume from a checkpoint, pass
 // tensors with the same names and lengths.
 func NewAdamW(tensors []Tensor, cfg AdamWConfig) (*AdamW, error) {
 	if err := cfg.Validate(); err != nil {

@@ -2,21 +2,21 @@ package optim
 
 import "fmt"
 
-// Slot is one named slice of optimiser state: "exp_avg/<tensor>" or
+// Slot is one named slice of optimizer state: "exp_avg/<tensor>" or
 // "exp_avg_sq/<tensor>". It is as long as the tensor.
 type Slot struct {
 	Name string
 	Data []float32
 }
 
-// State is the complete state of an optimiser. Together with the weights, it lets a
+// State is the complete state of an optimizer. Together with the weights, it lets a
 // run resume from a checkpoint bit for bit.
 type State struct {
 	Step  int64
 	Slots []Slot
 }
 
-// State returns the optimiser's state. The slices are not copies: the next Step
+// State returns the optimizer's state. The slices are not copies: the next Step
 // changes them.
 func (o *AdamW) State() State {
 	s := State{Step: o.step}
@@ -28,7 +28,7 @@ func (o *AdamW) State() State {
 	return s
 }
 
-// Restore copies a state taken from an optimiser over the same tensors. It checks all
+// Restore copies a state taken from an optimizer over the same tensors. It checks all
 // names and lengths first, so that a failed Restore changes nothing.
 func (o *AdamW) Restore(s State) error {
 	want := o.State()

@@ -83,7 +83,7 @@ func TestExtremeProbabilitiesGiveFiniteScores(t *testing.T) {
 	}
 }
 
-func TestTheRewardsOfSingleJudgements(t *testing.T) {
+func TestTheRewardsOfSingleJudgments(t *testing.T) {
 	at := func(gain float64, bad bool) preference.Example {
 		return preference.Example{Answer: preference.Answer{LogProb: gain}, Bad: bad}
 	}

@@ -6,7 +6,7 @@ type Rewards struct {
 	Rejected float64 `json:"rejected"` // reward of the rejected or bad answers
 	Margin   float64 `json:"margin"`   // Chosen minus Rejected
 	// Accuracy is the share of pairs whose chosen answer has the higher reward; equal ones count half.
-	// For single judgements, it is the share of good answers that have become likelier and of bad
+	// For single judgments, it is the share of good answers that have become likelier and of bad
 	// ones that have become less likely.
 	Accuracy float64 `json:"accuracy"`
 }

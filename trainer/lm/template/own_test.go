@@ -260,7 +260,7 @@ func TestTheBOSTokenOccursOnce(t *testing.T) {
 	}
 }
 
-// FromOllama recognises templates of Ollama's library in both of its styles.
+// FromOllama recognizes templates of Ollama's library in both of its styles.
 func TestOllamaTemplatesAreRecognized(t *testing.T) {
 	for text, want := range map[string]string{
 		"{{ if .System }}<|im_start|>system\n{{ .System }}<|im_end|>\n{{ end }}{{ if .Prompt }}<|im_start|>user\n{{ .Prompt }}<|im_end|>\n{{ end }}<|im_start|>assistant\n{{ .Response }}<|im_end|>\n":                                      "chatml",

@@ -91,7 +91,7 @@ func (t *Template) Name() string { return t.def.name }
 
 // Render renders a complete conversation for training. The concatenated texts equal the output
 // of the Jinja template, except that answers keep the white space at their ends, which some
-// templates remove. Neighbouring segments differ in Loss.
+// templates remove. Neighboring segments differ in Loss.
 func (t *Template) Render(messages []Message) ([]Segment, error) {
 	return t.RenderWithTools(messages, "")
 }

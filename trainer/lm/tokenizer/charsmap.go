@@ -33,7 +33,7 @@ type charsmap struct {
 }
 
 // unit is one element of the double array. A node's offset leads to its children: the XOR of
-// the offset and a byte is the position of the child for that byte, which is labelled with the
+// the offset and a byte is the position of the child for that byte, which is labeled with the
 // byte. The offset itself is the position of the node's text.
 type unit uint32
 

@@ -125,7 +125,7 @@ func (m *bpe) marks() *marks {
 	if m.prefix != "" || m.suffix != "" || m.ignoreMerges {
 		return nil
 	}
-	// Neighbouring unknown characters become one token, which could extend over an unknown
+	// Neighboring unknown characters become one token, which could extend over an unknown
 	// mark.
 	if _, known := m.vocab[space]; !known {
 		return nil

@@ -16,7 +16,7 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/lm/tokenizer"
 )
 
-// slow loads a tokenizer after an equivalent change of its file that disables the optimised
+// slow loads a tokenizer after an equivalent change of its file that disables the optimized
 // code paths.
 func slow(t *testing.T, kind string, change func(file map[string]any)) *tokenizer.Tokenizer {
 	t.Helper()
@@ -41,7 +41,7 @@ func slow(t *testing.T, kind string, change func(file map[string]any)) *tokenize
 	return tok
 }
 
-// The optimised code paths give the same ids as the general ones.
+// The optimized code paths give the same ids as the general ones.
 func TestFastPathsGiveTheSameIDs(t *testing.T) {
 	inGroup := func(file map[string]any) {
 		first := file["pre_tokenizer"].(map[string]any)["pretokenizers"].([]any)[0].(map[string]any)["pattern"].(map[string]any)

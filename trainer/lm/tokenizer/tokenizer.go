@@ -21,7 +21,7 @@ type Tokenizer struct {
 	border       string // a character that never shares a token with others
 	parts        Parts
 
-	// Optimisations that do not change the result. cut replaces the pre-tokenizer of a
+	// Optimizations that do not change the result. cut replaces the pre-tokenizer of a
 	// byte-level tokenizer. marks tells where a long SentencePiece word can be split. Both may
 	// be nil.
 	cut       cutter
@@ -37,7 +37,7 @@ type Parts struct {
 	PreTokenizer json.RawMessage
 }
 
-// Encode returns the ids of text. It recognises special tokens in the text. With
+// Encode returns the ids of text. It recognizes special tokens in the text. With
 // addSpecial, it adds the post-processor's tokens (bos, eos) before and after it. Invalid
 // UTF-8 becomes U+FFFD. Encode ignores the settings for truncation and padding in a
 // tokenizer.json. See CostError for hostile tokenizers.

@@ -101,7 +101,7 @@ func (u *unigram) encode(ids []int32, word string) []int32 {
 			best[at+size].offer(base+u.unknown, at, -1)
 		}
 	}
-	// Follow the best split backwards. Neighbouring unknown characters form one piece.
+	// Follow the best split backwards. Neighboring unknown characters form one piece.
 	var cuts []int
 	unknown := false
 	for end := len(word); end > 0; end = int(best[end].from) {

@@ -49,7 +49,7 @@ func f16Value(h uint16) float64 {
 }
 
 // Rounding is to nearest, ties to even. The test covers every midpoint between
-// neighbours and the float32 values next to it.
+// neighbors and the float32 values next to it.
 func TestRoundingToNearestEven(t *testing.T) {
 	for h := uint16(0); h < 0x7bff; h++ {
 		lo, hi := f16Value(h), f16Value(h+1)

@@ -23,7 +23,7 @@ func (f *File) Release(name string) {
 		}
 		page := uintptr(os.Getpagesize())
 		// Each access maps up to a huge page around it, which may include parts of
-		// neighbours that were already released. Release those parts too.
+		// neighbors that were already released. Release those parts too.
 		from := (at - start - min(at-start, hugePage)) / page * page
 		to := min(at-start+uintptr(len(e.data))+hugePage, uintptr(len(s.image)))
 		dropPages(s.image[from:to])

@@ -8,7 +8,7 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/lm/weights"
 )
 
-// Released tensors and their neighbours still have the right data.
+// Released tensors and their neighbors still have the right data.
 func TestReleasedTensorsCanBeReadAgain(t *testing.T) {
 	var tensors []weights.Tensor
 	for i, name := range []string{"a", "b", "c"} {

@@ -80,7 +80,7 @@ func TestColumnsAreFoundByNameAndContent(t *testing.T) {
 		{"a low-cardinality column beside the label", rowsOf("channel,message,category", "web,"+long1+",a", "mail,"+long2+",b"), `{}`, "message", "category"},
 		{"two texts, one much longer", rowsOf("text,description,label", "short %d,"+long1+" "+long2+",a", "brief %d,"+long2+" "+long1+",b"), `{}`, "description", "label"},
 		{"named in the config", rowsOf("a,b,c", long1+",x,p", long2+",y,q"), `{"text_column":"A","label_column":"c"}`, "a", "c"},
-		{"questions", rowsOf("context,question,answer", "Lamps are round.,What is lamp %d like?,It is round and it is blue", "Hubs are flat.,What is hub %d like?,It is flat and it is grey"), `{"task":"qa"}`, "question", "answer"},
+		{"questions", rowsOf("context,question,answer", "Lamps are round.,What is lamp %d like?,It is round and it is blue", "Hubs are flat.,What is hub %d like?,It is flat and it is gray"), `{"task":"qa"}`, "question", "answer"},
 		{"summaries", rowsOf("article,summary", long1+long2+",The lamp is broken.", long2+long1+",Money back."), `{"task":"summarization"}`, "article", "summary"},
 		{"alpaca", rowsOf("instruction,input,output", "Say what %d is.,the lamp,"+long1, "Name it %d.,,"+long2), `{"task":"chat"}`, "instruction", "output"},
 		{"prompts", rowsOf("prompt,completion", long1+",and so on", long2+",and then"), `{"task":"completion"}`, "prompt", "completion"},

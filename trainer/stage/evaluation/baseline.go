@@ -9,7 +9,7 @@ import (
 
 // baseline is the best result that is possible without a model: one answer for all samples, or a
 // copy of the input. A tuned model that is not better has learned nothing useful. The answer is
-// chosen from the test set itself, which favours the baseline slightly.
+// chosen from the test set itself, which favors the baseline slightly.
 type baseline struct {
 	// text says what it does: always answering "billing". It quotes only labels, because the
 	// verdict and the model card are shared with others.

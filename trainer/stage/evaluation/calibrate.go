@@ -3,7 +3,7 @@ package evaluation
 import "math"
 
 // calibrate replaces the predictions of the base model by calibrated ones if they are better. This
-// favours the base model, so that a tuned model does not beat it too easily.
+// favors the base model, so that a tuned model does not beat it too easily.
 func (m *inputs) calibrate(base *measured) error {
 	if m.labels == nil {
 		return nil
@@ -51,10 +51,10 @@ func calibrated(logprobs [][]float64) []int {
 	return out
 }
 
-// unlabelled returns the number of samples for which a label is not the likely answer, because the
+// unlabeled returns the number of samples for which a label is not the likely answer, because the
 // labels together have a probability below one half. The accuracy does not show this: it only
 // compares the labels with each other.
-func unlabelled(logprobs [][]float64) int {
+func unlabeled(logprobs [][]float64) int {
 	n := 0
 	for _, row := range logprobs {
 		if logSum(row) < math.Log(0.5) {

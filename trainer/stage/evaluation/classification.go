@@ -95,8 +95,8 @@ func ratio(a, b int) float64 {
 func wilson(hits, n int) [2]float64 {
 	const z = 1.959963984540054
 	p, m := ratio(hits, n), float64(n)
-	centre := p + z*z/(2*m)
+	center := p + z*z/(2*m)
 	half := z * math.Sqrt(p*(1-p)/m+z*z/(4*m*m))
 	scale := 1 + z*z/m
-	return [2]float64{max(0, (centre-half)/scale), min(1, (centre+half)/scale)}
+	return [2]float64{max(0, (center-half)/scale), min(1, (center+half)/scale)}
 }

@@ -66,7 +66,7 @@ func (m *inputs) verdict(list []contract.Comparison, base, tuned measured, b bas
 	// Rewards compare given answers. They do not show that a model no longer writes any of its own.
 	if v.Outcome != contract.OutcomeBetter || m.summary.Task == profile.Preference && m.collapsed(base) == "" {
 		how = m.collapsed(tuned)
-	} else if n := unlabelled(tuned.logprobs); 10*n > len(m.samples) {
+	} else if n := unlabeled(tuned.logprobs); 10*n > len(m.samples) {
 		how, settings := m.longer(t)
 		why := "Train longer: " + how + "."
 		if fast := tooFast(t); fast != "" {

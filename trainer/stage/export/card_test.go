@@ -56,7 +56,7 @@ func TestTheReadmeSaysWhatWasDone(t *testing.T) {
 		"one epoch":       {`{"training":{"epochs":1}}`, `{"steps":1,"epochs":1,"exported_step":1}`, []string{"- 1 epoch, 1 step\n"}},
 		"so many steps":   {`{"training":{"max_steps":6}}`, trainingOutput, []string{"- 0.6 epochs, 6 steps, limited by training.max_steps\n"}},
 		"stopped early":   {`{"training":{"early_stopping_patience":2}}`, `{"steps":19,"epochs":1.9,"exported_step":10,"early_stopped":true}`, []string{"- 1.9 of 4 epochs, 19 steps; stopped early after 2 evaluations without a better loss\n", "- exported weights: step 10, which had the lowest validation loss\n"}},
-		"rank-stabilised": {`{"training":{"use_rslora":true,"rank":4,"alpha":8}}`, trainingOutput, []string{"- rank 4, alpha 8 (scaling alpha/√rank, rsLoRA), dropout 0, target modules all-linear\n"}},
+		"rank-stabilized": {`{"training":{"use_rslora":true,"rank":4,"alpha":8}}`, trainingOutput, []string{"- rank 4, alpha 8 (scaling alpha/√rank, rsLoRA), dropout 0, target modules all-linear\n"}},
 		"packed":          {`{}`, trainingOutput, []string{"- rank 16, alpha 32 (scaling alpha/rank),", "- 8 samples per step, packed into micro-batches of at most 512 tokens\n", "- AdamW, peak learning rate 0.002, cosine schedule,", "- engine native, frozen weights in bf16, computation in f32\n", "- computed by: native on AVX2\n"}},
 		"not packed":      {`{"training":{"batch_size":4,"gradient_accumulation":2}}`, `{"steps":40,"epochs":4,"exported_step":40}`, []string{"- 8 samples per step, in micro-batches of 4\n"}},
 		"another engine":  {`{}`, `{"engine":"peft","base_precision":"auto","steps":40,"epochs":4,"bits":["peft on cpu"]}`, []string{"- engine peft\n- computed by: peft on cpu\n"}},

@@ -30,15 +30,15 @@ func TestEveryTaskRunsThroughAllStages(t *testing.T) {
 		{"chat", "llama", `{"messages":[{"role":"user","content":"How is lamp %d, the %s one?"},{"role":"assistant","content":"It is %s."}]}`, "tuned_rouge_l"},
 		{"summarization", "alpaca", `{"article":"A long text on lamp %d, how it came to be %s, and what became of it.","summary":"The lamp is %s."}`, "tuned_rouge_l"},
 		{"qa", "zephyr", `{"context":"Lamp %d is %s.","question":"What is the lamp like, please?","answer":"It is %s."}`, "tuned_exact_match"},
-		{"extraction", "chatml", `{"text":"Please send lamp %d, which is %s, to the house.","output":{"colour":"%s"}}`, "tuned_exact_match"},
+		{"extraction", "chatml", `{"text":"Please send lamp %d, which is %s, to the house.","output":{"color":"%s"}}`, "tuned_exact_match"},
 		{"completion", "auto", `{"prompt":"Once there was lamp %d, and it was %s,","completion":"so that they called it the %s one."}`, "tuned_rouge_l"},
 		{"completion", "auto", `{"text":"Once there was lamp %d, and it was %s, so that they called it the %s one."}`, "tuned_loss"},
 	} {
 		t.Run(c.task+" "+c.metric, func(t *testing.T) {
 			var rows strings.Builder
 			for i := range 60 {
-				colour := []string{"red", "blue"}[i%2]
-				fmt.Fprintf(&rows, c.row+"\n", i, colour, colour)
+				color := []string{"red", "blue"}[i%2]
+				fmt.Fprintf(&rows, c.row+"\n", i, color, color)
 			}
 			in := stagetest.Input(t, "dataset", "rows.jsonl", []byte(rows.String()), fmt.Sprintf(`{"task":%q,"template":%q,"model":"tiny",
 				"training":{"epochs":2,"learning_rate":0.02},"evaluation":{"max_samples":4,"max_new_tokens":8},"export":{"gguf":["q8_0"]}}`, c.task, c.template))

@@ -196,7 +196,7 @@ func (w *writer) preview(src *records.Source, s *survey, shown []contract.Previe
 	for _, d := range w.left[tooLong].first {
 		p.Longest = append(p.Longest, contract.PreviewLength{Row: d.row, Tokens: d.tokens})
 	}
-	for _, r := range []profile.Role{src.Profile.Roles.System, src.Profile.Roles.History, src.Profile.Roles.Tools, src.Profile.Roles.Rejected, src.Profile.Roles.Judgement} {
+	for _, r := range []profile.Role{src.Profile.Roles.System, src.Profile.Roles.History, src.Profile.Roles.Tools, src.Profile.Roles.Rejected, src.Profile.Roles.Judgment} {
 		if r.Column != "" {
 			p.ChatColumns = append(p.ChatColumns, r.Column)
 		}

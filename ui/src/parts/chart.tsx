@@ -8,7 +8,7 @@ export interface Line {
   label: string;
   x: number[];
   y: number[];
-  colour: string; // name of a CSS variable, such as --live
+  color: string; // name of a CSS variable, such as --live
   faint?: boolean; // in the background and without a value in the legend
   points?: boolean; // marks each value
 }
@@ -26,7 +26,7 @@ export function Chart({ lines, x, logarithmic = false, height = 260, description
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot>(undefined);
   const dark = useDark();
-  const shape = JSON.stringify([lines.map((l) => [l.label, l.colour, l.faint, l.points]), logarithmic, height, dark, x]);
+  const shape = JSON.stringify([lines.map((l) => [l.label, l.color, l.faint, l.points]), logarithmic, height, dark, x]);
   const [at, setAt] = useState<number | null>(null);
   const data = useMemo(() => aligned(lines), [lines]);
   const latest = useRef(data);
@@ -35,9 +35,9 @@ export function Chart({ lines, x, logarithmic = false, height = 260, description
   useEffect(() => {
     const host = box.current!;
     const style = getComputedStyle(host);
-    const colour = (name: string) => resolved(host, `var(${name})`);
+    const color = (name: string) => resolved(host, `var(${name})`);
     const font = `12px ${style.fontFamily}`;
-    const axis: uPlot.Axis = { stroke: colour("--ink-2"), font, grid: { stroke: colour("--line"), width: 1 }, ticks: { show: false } };
+    const axis: uPlot.Axis = { stroke: color("--ink-2"), font, grid: { stroke: color("--line"), width: 1 }, ticks: { show: false } };
     const u = new uPlot(
       {
         width: host.clientWidth || 600,
@@ -57,11 +57,11 @@ export function Chart({ lines, x, logarithmic = false, height = 260, description
           {},
           ...lines.map((l) => ({
             label: l.label,
-            stroke: colour(l.colour),
+            stroke: color(l.color),
             width: l.faint ? 1 : 2,
             alpha: l.faint ? 0.35 : 1,
             spanGaps: true,
-            points: { show: l.points ?? false, size: 6, fill: colour(l.colour) },
+            points: { show: l.points ?? false, size: 6, fill: color(l.color) },
           })),
         ],
         hooks: { setCursor: [(u) => setAt(u.cursor.idx ?? null)] },
@@ -111,7 +111,7 @@ export function Chart({ lines, x, logarithmic = false, height = 260, description
         {lines.map((l, i) =>
           l.faint ? null : (
             <span key={l.label}>
-              <i className={l.points ? "dot" : ""} style={{ color: `var(${l.colour})` }} />
+              <i className={l.points ? "dot" : ""} style={{ color: `var(${l.color})` }} />
               {l.label} <b>{value(data[i + 1]!, shown)}</b>
             </span>
           ),
@@ -144,9 +144,9 @@ function aligned(lines: Line[]): uPlot.AlignedData {
 }
 
 /** A canvas does not know CSS variables. */
-function resolved(host: HTMLElement, colour: string): string {
+function resolved(host: HTMLElement, color: string): string {
   const probe = document.createElement("span");
-  probe.style.color = colour;
+  probe.style.color = color;
   host.append(probe);
   const found = getComputedStyle(probe).color;
   probe.remove();

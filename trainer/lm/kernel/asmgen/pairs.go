@@ -9,7 +9,7 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// A pair is 32 bits with two neighbours along k as bfloat16, the first one in the upper
+// A pair is 32 bits with two neighbors along k as bfloat16, the first one in the upper
 // half. VDPBF16PS adds first the product of the upper halves and then that of the lower
 // halves, and rounds to nearest after each. So each element is one chain in the order of
 // k, like with the other kernels.
@@ -59,7 +59,7 @@ func evex(prefix, opcode, rm, v, r int) {
 }
 
 // packRowsPairs emits the packing of 2·pairs rows of width bfloat16 values, ld values
-// apart. Values of two neighbouring rows in the same column become a pair.
+// apart. Values of two neighboring rows in the same column become a pair.
 func packRowsPairs(width int) {
 	TEXT(fmt.Sprintf("packRowsPairs_%d", width), NOSPLIT, "func(dst *float32, src *uint16, ld int, pairs int)")
 	Pragma("noescape")

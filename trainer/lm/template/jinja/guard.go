@@ -26,7 +26,7 @@ func guard(source string) (string, error) {
 	if strings.Contains(source, "__tm_") {
 		return "", fmt.Errorf("the template uses the name __tm_, which is reserved")
 	}
-	// jinja2's lexer normalises line breaks, too.
+	// jinja2's lexer normalizes line breaks, too.
 	source = strings.ReplaceAll(strings.ReplaceAll(source, "\r\n", "\n"), "\r", "\n")
 	list, err := tags(source)
 	if err != nil {

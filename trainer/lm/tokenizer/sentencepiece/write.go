@@ -136,7 +136,7 @@ func (m *Model) bpe() object {
 }
 
 // merges returns every pair of pieces that forms another piece, ordered by the score of the
-// result. The library always merges the neighbours with the highest score.
+// result. The library always merges the neighbors with the highest score.
 func (m *Model) merges() [][2]string {
 	ids := make(map[string]int, len(m.Pieces))
 	for id, p := range m.Pieces {

@@ -52,7 +52,7 @@ func exportAdapter(ctx context.Context, adapterDir, baseDir, out string) error {
 		{"general.name", name},
 		{"general.file_type", uint32(0)},
 		{"adapter.type", "lora"},
-		// llama.cpp scales by alpha/r, so convert the scaling of rank-stabilised adapters.
+		// llama.cpp scales by alpha/r, so convert the scaling of rank-stabilized adapters.
 		{"adapter.lora.alpha", float32(lora.Scaling() * float64(lora.Rank))},
 	}
 	w, err := NewWriter(out, metadata, infos)

@@ -133,7 +133,7 @@ func TestRows(t *testing.T) {
 	}
 }
 
-// Any bits can be decoded, and the result of a block does not depend on its neighbours.
+// Any bits can be decoded, and the result of a block does not depend on its neighbors.
 func FuzzDequantize(f *testing.F) {
 	for name, v := range references(f) {
 		for i, kind := range formats {

@@ -9,7 +9,7 @@ import (
 
 // sentencePieceParts sets the components of a tokenizer.json like that of Llama 2.
 //
-// llama.cpp merges the neighbours that form the token with the highest score. In
+// llama.cpp merges the neighbors that form the token with the highest score. In
 // tokenizer.json, merges have ranks instead. So every pair of tokens that forms another
 // token becomes a merge, ordered by that token's score, like in transformers' converter
 // for SentencePiece models (convert_slow_tokenizer.py, generate_merges).

@@ -69,7 +69,7 @@ func cutsNothing(raw json.RawMessage) bool {
 	return json.Unmarshal(raw, &p) == nil && p.Type == "Split" && p.Behavior == "MergedWithPrevious" && !p.Invert && p.Pattern.String == " "
 }
 
-// scores returns the scores of the tokens for llama.cpp. llama.cpp merges the neighbours
+// scores returns the scores of the tokens for llama.cpp. llama.cpp merges the neighbors
 // that form the token with the highest score, but tokenizer.json the pair with the lowest
 // rank. Both give the same result if every pair that forms a token is in the list of
 // merges and all pairs of a token are consecutive. That is the case for files made from a

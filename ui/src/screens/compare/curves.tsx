@@ -7,8 +7,8 @@ import { join, smooth } from "../../parts/curve.ts";
 import { measure } from "../../parts/format.ts";
 import { Pending } from "../../parts/trouble.tsx";
 
-/** More curves than this cannot be told apart by their colours. */
-const colours = 6;
+/** More curves than this cannot be told apart by their colors. */
+const colors = 6;
 
 /** The loss of all runs in one chart. */
 export function Curves({ jobs, names }: { jobs: ComparedRun[]; names: Map<string, string> }) {
@@ -34,7 +34,7 @@ export function Curves({ jobs, names }: { jobs: ComparedRun[]; names: Map<string
       ) : (
         <>
           <Chart lines={lines} x="step" description={`Loss at the end. ${last}.`} />
-          {jobs.length > colours && <p className="second small">In colour: {names.get(jobs[0]!.job_id)} and the {colours - 1} best runs.</p>}
+          {jobs.length > colors && <p className="second small">In color: {names.get(jobs[0]!.job_id)} and the {colors - 1} best runs.</p>}
         </>
       )}
     </section>
@@ -48,6 +48,6 @@ function overlaid(curves: Curve[], jobs: ComparedRun[], names: Map<string, strin
     if (points.length === 0) return [];
     const values = points.map((p) => p.value);
     const line = { label: names.get(job.job_id)!, x: points.map((p) => p.step), y: name === "loss" ? smooth(values) : values };
-    return [i < colours ? { ...line, colour: `--run-${i}`, points: name !== "loss" } : { ...line, colour: "--edge", faint: true }];
+    return [i < colors ? { ...line, color: `--run-${i}`, points: name !== "loss" } : { ...line, color: "--edge", faint: true }];
   });
 }

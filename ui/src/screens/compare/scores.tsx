@@ -1,7 +1,7 @@
 import type { ComparedMetric, RunComparison } from "../../api/types.ts";
 import { Link, setQuery } from "../../app/router.tsx";
 import { interval, metricTitle, score } from "../../parts/metrics.ts";
-import { few, judgement, type Score } from "./verdict.ts";
+import { few, judgment, type Score } from "./verdict.ts";
 
 interface Props {
   of: RunComparison;
@@ -65,7 +65,7 @@ function Metric({ of: metric, jobs, names }: { of: ComparedMetric; jobs: RunComp
         <td className="change" />
       </tr>
       {rows.map((s) => {
-        const how = judgement(metric, s);
+        const how = judgment(metric, s);
         return (
           <tr key={s.job_id}>
             <th scope="row">

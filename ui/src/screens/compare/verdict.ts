@@ -8,7 +8,7 @@ export type Score = ComparedMetric["values"][number];
 export const few = 4;
 
 /** How a run's score relates to that of the first run. */
-export function judgement(metric: ComparedMetric, s: Score): "better" | "worse" | "may be chance" | undefined {
+export function judgment(metric: ComparedMetric, s: Score): "better" | "worse" | "may be chance" | undefined {
   if (s.difference === undefined) return undefined;
   if (!s.significant) return "may be chance";
   return s.difference > 0 === !metric.lower_is_better ? "better" : "worse";
@@ -32,7 +32,7 @@ export function verdict(of: RunComparison, names: Map<string, string>): { text: 
   const test = of.same_test ? `All were measured on the same ${plural(first.test_samples ?? 0, "test sample")}.` : "They were measured on different test samples, which alone can change a score.";
   if (others.length === 1) {
     const s = others[0]!;
-    const how = judgement(metric, s);
+    const how = judgment(metric, s);
     const both = test.replace("All were", "Both were");
     const scored = `${title}: ${s.text} against ${scores[0]!.text}.`;
     if (how === "may be chance") {
@@ -41,8 +41,8 @@ export function verdict(of: RunComparison, names: Map<string, string>): { text: 
     }
     return { text: `${name(s.job_id)} is ${how} than ${name(first.job_id)}${of.same_test ? "" : ", but on other test samples"}`, why: `${scored} ${both}` };
   }
-  const better = others.filter((s) => judgement(metric, s) === "better");
-  const worse = others.filter((s) => judgement(metric, s) === "worse").length;
+  const better = others.filter((s) => judgment(metric, s) === "better");
+  const worse = others.filter((s) => judgment(metric, s) === "worse").length;
   const best = better.toSorted((a, b) => (metric.lower_is_better ? a.value - b.value : b.value - a.value))[0];
   const rest = others.length - better.length - worse;
   const text = best

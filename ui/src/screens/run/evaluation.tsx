@@ -29,7 +29,7 @@ export function Evaluation({ of }: { of: Report }) {
                 {of.baseline && <td className="number baseline">{c.baseline ? score(c.metric, c.baseline.value) : "–"}</td>}
                 <td className="number strong">{score(c.metric, c.tuned)}</td>
                 <td className="number">
-                  {change(c.metric, c.difference)}, {judgement(c)}
+                  {change(c.metric, c.difference)}, {judgment(c)}
                   <span className="second small interval">{interval(c.metric, c.difference_ci95)}</span>
                 </td>
               </tr>
@@ -44,7 +44,7 @@ export function Evaluation({ of }: { of: Report }) {
   );
 }
 
-function judgement(c: Comparison): string {
+function judgment(c: Comparison): string {
   if (!c.significant) return "may be chance";
   return c.difference > 0 === !c.lower_is_better ? "better" : "worse";
 }

@@ -61,12 +61,12 @@ function curves(feed: Feed): Line[] {
   const x = loss.map((p) => p.step);
   const y = loss.map((p) => p.value);
   const lines: Line[] = [
-    { label: "Training, smoothed", x, y: smooth(y), colour: "--live" },
-    { label: "Training, each step", x, y, colour: "--live", faint: true },
+    { label: "Training, smoothed", x, y: smooth(y), color: "--live" },
+    { label: "Training, each step", x, y, color: "--live", faint: true },
   ];
   const validation = feed.curve("eval_loss");
   if (validation.length > 0) {
-    lines.push({ label: "Validation", x: validation.map((p) => p.step), y: validation.map((p) => p.value), colour: "--ink", points: true });
+    lines.push({ label: "Validation", x: validation.map((p) => p.step), y: validation.map((p) => p.value), color: "--ink", points: true });
   }
   return lines;
 }
