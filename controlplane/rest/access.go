@@ -10,6 +10,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -129,11 +130,11 @@ func (s *Server) workspaceFor(ctx context.Context, named string) (string, error)
 	}
 	switch {
 	case len(names) == 0:
-		p := problem(http.StatusForbidden, api.ProblemForbidden, "you are not an editor of any workspace")
+		p := problem.Forbidden("you are not an editor of any workspace")
 		p.Hint = "ask an admin of a workspace to add you"
 		return "", p
 	case named != "" && !slices.Contains(names, named):
-		return "", fault("workspace", "is %.100q: choose from %s", named, strings.Join(names, ", "))
+		return "", problem.Field("workspace", "is %.100q: choose from %s", named, strings.Join(names, ", "))
 	case named != "":
 		return named, nil
 	case len(names) == 1:
@@ -141,7 +142,7 @@ func (s *Server) workspaceFor(ctx context.Context, named string) (string, error)
 	case slices.Contains(names, api.DefaultWorkspace):
 		return api.DefaultWorkspace, nil
 	}
-	return "", fault("workspace", "is required, because you can use several: choose from %s", strings.Join(names, ", "))
+	return "", problem.Field("workspace", "is required, because you can use several: choose from %s", strings.Join(names, ", "))
 }
 
 // administers reports whether the caller may do everything in a workspace.
@@ -158,7 +159,7 @@ func (s *Server) scoped(next http.Handler) http.Handler {
 		if need == api.RoleUser {
 			can, sees := s.view(ctx), s.viewAs(ctx, api.RoleViewer)
 			if home, ok := homeOf(sees, r.URL); ok && !can.Sees(home) {
-				p := problem(http.StatusForbidden, api.ProblemForbidden, "this requires the role editor in the workspace %s, where you can only read", home)
+				p := problem.Forbidden("this requires the role editor in the workspace %s, where you can only read", home)
 				p.Hint = "ask an admin of the workspace for another role"
 				writeProblem(w, r, &p.Problem)
 				return

@@ -16,6 +16,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/controlplane/events"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/reader"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 	"github.com/tunemesh/tunemesh/internal/assistant"
@@ -79,7 +80,7 @@ func (s *Server) streamAnswer(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	if answer == nil {
-		return notFound("there is no answer %q: ask for the advice again", r.PathValue("id"))
+		return problem.NotFound("there is no answer %q: ask for the advice again", r.PathValue("id"))
 	}
 	end, err := s.openStream(r)
 	if err != nil {
@@ -124,7 +125,7 @@ func (s *Server) detectTask(ctx context.Context, in *detectIn) (*one[api.TaskAdv
 		var lines bytes.Buffer
 		for i, row := range b.Samples {
 			if json.Compact(&lines, row) != nil || !bytes.HasPrefix(bytes.TrimSpace(row), []byte("{")) {
-				return nil, fault(fmt.Sprintf("samples[%d]", i), "is not a JSON object")
+				return nil, problem.Field(fmt.Sprintf("samples[%d]", i), "is not a JSON object")
 			}
 			lines.WriteByte('\n')
 		}
@@ -132,7 +133,7 @@ func (s *Server) detectTask(ctx context.Context, in *detectIn) (*one[api.TaskAdv
 	case b.Text != "":
 		out, err = s.Reader.Detect(ctx, s.asker(ctx, ""), cmp.Or(b.Name, "data"), []byte(b.Text))
 	default:
-		return nil, fault("samples", "is missing: send some rows, the beginning of a file as text, or a dataset_id")
+		return nil, problem.Field("samples", "is missing: send some rows, the beginning of a file as text, or a dataset_id")
 	}
 	if err != nil {
 		return nil, err
@@ -157,7 +158,7 @@ func (s *Server) explainMetrics(ctx context.Context, in *explainIn) (*one[api.Ad
 			return nil, err
 		}
 	} else if len(run.Loss)+len(run.EvalLoss) == 0 {
-		return nil, fault("loss", "is missing: send the points of a curve, or a job_id")
+		return nil, problem.Field("loss", "is missing: send the points of a curve, or a job_id")
 	}
 	return s.advise(assistant.Explain(run, before))
 }
@@ -288,7 +289,7 @@ type diagnoseIn struct{ Body api.ErrorsRequest }
 
 func (s *Server) diagnoseErrors(ctx context.Context, in *diagnoseIn) (*one[api.Advice], error) {
 	if in.Body.JobID == "" && in.Body.Log == "" {
-		return nil, fault("log", "is missing: send the lines of a log, or a job_id")
+		return nil, problem.Field("log", "is missing: send the lines of a log, or a job_id")
 	}
 	if in.Body.JobID == "" {
 		return s.advise(assistant.Diagnose(assistant.Lines(in.Body.Log), nil, assistant.Settings{}))

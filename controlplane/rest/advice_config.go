@@ -12,6 +12,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/reader"
 	"github.com/tunemesh/tunemesh/internal/assistant"
 	"github.com/tunemesh/tunemesh/internal/results"
@@ -26,14 +27,14 @@ type suggestIn struct{ Body api.ConfigRequest }
 func (s *Server) suggestConfig(ctx context.Context, in *suggestIn) (*one[api.ConfigAdvice], error) {
 	fixed, faults := checkConfig("config", in.Body.Config, true)
 	if len(faults) > 0 {
-		return nil, invalid(faults...)
+		return nil, problem.Invalid(faults...)
 	}
 	if t := in.Body.TaskType; t != "" && !slices.Contains(contract.Tasks, t) {
-		return nil, fault("task_type", "is %q, want one of %s", t, strings.Join(contract.Tasks, ", "))
+		return nil, problem.Field("task_type", "is %q, want one of %s", t, strings.Join(contract.Tasks, ", "))
 	}
 	if fixed.Model != "" {
 		if _, err := s.view(ctx).Model(fixed.Model); err != nil {
-			return nil, fault("config.model", "is %q, which is not a base model of this mesh", fixed.Model)
+			return nil, problem.Field("config.model", "is %q, which is not a base model of this mesh", fixed.Model)
 		}
 	}
 	size, data, err := s.sizeOf(ctx, in.Body)
@@ -152,12 +153,12 @@ type planned struct {
 func (s *Server) candidates(ctx context.Context, workspace string, config json.RawMessage, size api.PlanData) ([]assistant.Candidate, map[string]planned, error) {
 	c, err := contract.ParseConfig(config, false)
 	if err != nil {
-		return nil, nil, fault("config", "%s", err)
+		return nil, nil, problem.Field("config", "%s", err)
 	}
 	c = c.WithDefaults()
 	pipeline := api.DefaultPipeline()
 	if faults := requireEngines(config, &pipeline); len(faults) > 0 {
-		return nil, nil, invalid(faults...)
+		return nil, nil, problem.Invalid(faults...)
 	}
 	pipeline = pipeline.Normalize()
 	stage := pipeline.Stages[slices.IndexFunc(pipeline.Stages, func(n api.StageSpec) bool { return n.Kind == api.KindTraining })]

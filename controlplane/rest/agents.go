@@ -16,6 +16,7 @@ import (
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/controlplane/artifacts"
 	"github.com/tunemesh/tunemesh/controlplane/events"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -41,13 +42,13 @@ func (s *Server) registerNode(ctx context.Context, in *registerIn) (*one[api.Reg
 	r := in.Body
 	switch {
 	case !nodeID.MatchString(in.ID):
-		return nil, fault("id", "is %q: use letters, digits and . _ -, at most 128", in.ID)
+		return nil, problem.Field("id", "is %q: use letters, digits and . _ -, at most 128", in.ID)
 	case r.Name == "" || len(r.Name) > maxFileName:
-		return nil, fault("name", "is %d bytes long, want 1 to %d", len(r.Name), maxFileName)
+		return nil, problem.Field("name", "is %d bytes long, want 1 to %d", len(r.Name), maxFileName)
 	case r.Protocol < 1:
-		return nil, fault("protocol", "is %d: this server supports 1 to %d", r.Protocol, api.ProtocolVersion)
+		return nil, problem.Field("protocol", "is %d: this server supports 1 to %d", r.Protocol, api.ProtocolVersion)
 	case r.Capability.CPU.Cores < 0 || r.Capability.MemoryBytes < 0 || r.Capability.DiskBytes < 0:
-		return nil, fault("capability", "contains a negative size")
+		return nil, problem.Field("capability", "contains a negative size")
 	}
 	if target, from := r.Capability.MetricsAddr, s.nodeAddress(in.request); target != "" && !mayScrape(target, from) {
 		s.Log.Warn("Prometheus is not told of a node's metrics, because their address is not the one that the node connects from",
@@ -151,7 +152,7 @@ const maxWait = time.Minute
 func (s *Server) longPoll(ctx context.Context, wait string) (context.Context, context.CancelFunc, error) {
 	limit, err := time.ParseDuration(wait)
 	if err != nil || limit < 0 {
-		return nil, nil, fault("wait", "is %.100q, want a duration such as 55s", wait)
+		return nil, nil, problem.Field("wait", "is %.100q, want a duration such as 55s", wait)
 	}
 	ctx, stop := s.whileLeading(ctx)
 	ctx, cancel := context.WithTimeout(ctx, min(limit, maxWait))
@@ -204,7 +205,7 @@ func (s *Server) assignments(ctx context.Context, in *assignmentsIn) (*one[api.A
 		}
 		// Placements of a new leader would not appear here.
 		if !s.Raft.IsLeader() {
-			return nil, notLeader()
+			return nil, problem.NotLeader()
 		}
 	}
 }
@@ -221,7 +222,7 @@ func (s *Server) attempt(ctx context.Context, fence uint64) (api.Attempt, error)
 		a, err = s.whole.Attempt(fence)
 	}
 	if errors.Is(err, state.ErrNotFound) {
-		return a, staleFence(fmt.Sprintf("no attempt has fence %d", fence))
+		return a, problem.StaleFence(fmt.Sprintf("no attempt has fence %d", fence))
 	}
 	if err == nil {
 		err = requireNode(ctx, a.NodeID)
@@ -234,7 +235,7 @@ func (s *Server) attempt(ctx context.Context, fence uint64) (api.Attempt, error)
 func (s *Server) savingAttempt(ctx context.Context, fence uint64, checkpoint string) (api.Attempt, error) {
 	a, err := s.attempt(ctx, fence)
 	if err == nil && a.State.Terminal() && (checkpoint == "" || !s.whole.MaySave(fence)) {
-		return a, staleFence(fmt.Sprintf("the attempt with fence %d is %s", fence, a.State))
+		return a, problem.StaleFence(fmt.Sprintf("the attempt with fence %d is %s", fence, a.State))
 	}
 	return a, err
 }
@@ -249,10 +250,10 @@ const maxBatch = 10_000
 
 func (s *Server) appendEvents(ctx context.Context, in *eventsIn) (*one[api.EventAck], error) {
 	if in.Body.FirstSeq == 0 {
-		return nil, fault("first_seq", "is 0, but lines are numbered from 1")
+		return nil, problem.Field("first_seq", "is 0, but lines are numbered from 1")
 	}
 	if len(in.Body.Events) > maxBatch {
-		return nil, fault("events", "has %d items, at most %d are allowed", len(in.Body.Events), maxBatch)
+		return nil, problem.Field("events", "has %d items, at most %d are allowed", len(in.Body.Events), maxBatch)
 	}
 	// Late lines of an attempt that has ended are accepted: they may say why it ended.
 	a, err := s.attempt(ctx, in.Fence)
@@ -270,7 +271,7 @@ func (s *Server) appendEvents(ctx context.Context, in *eventsIn) (*one[api.Event
 	next, err = s.Events.Append(ctx, a.JobID, events.Source(a.Fence), in.Body.FirstSeq, list)
 	if err != nil && !errors.Is(err, events.ErrHole) {
 		s.Log.Error("cannot store events", "job", a.JobID, "fence", a.Fence, "err", err)
-		return nil, problem(http.StatusServiceUnavailable, api.ProblemOverloaded, "the event log did not store the events: send them again")
+		return nil, problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "the event log did not store the events: send them again")
 	}
 	if err == nil {
 		s.metrics.observe(list, s.Clock())
@@ -286,7 +287,7 @@ func nextSeq(seq uint64, e api.Event) (uint64, error) {
 	}
 	const maxLines = 1 << 40
 	if g := e.Gap; g.From != seq || g.To < g.From || g.To-g.From >= maxLines {
-		return 0, fault("events.gap", "covers lines %d to %d, but line %d comes next", g.From, g.To, seq)
+		return 0, problem.Field("events.gap", "covers lines %d to %d, but line %d comes next", g.From, g.To, seq)
 	}
 	return e.Gap.To + 1, nil
 }
@@ -345,11 +346,11 @@ func (s *Server) requestUploads(ctx context.Context, in *uploadsIn) (*one[api.Up
 		return nil, err
 	}
 	if len(in.Body.Files) > maxFiles {
-		return nil, fault("files", "has %d items, at most %d are allowed", len(in.Body.Files), maxFiles)
+		return nil, problem.Field("files", "has %d items, at most %d are allowed", len(in.Body.Files), maxFiles)
 	}
 	if in.Body.Checkpoint != "" {
 		if err := artifacts.CheckSegment(in.Body.Checkpoint); err != nil {
-			return nil, fault("checkpoint", "%v", err)
+			return nil, problem.Field("checkpoint", "%v", err)
 		}
 	}
 	names := map[string][]string{} // by place
@@ -368,7 +369,7 @@ func (s *Server) requestUploads(ctx context.Context, in *uploadsIn) (*one[api.Up
 	}
 	for _, list := range names {
 		if dir, name := artifacts.Nested(list); dir != "" {
-			return nil, fault("files", "%q cannot be both a file and the folder of %q", dir, name)
+			return nil, problem.Field("files", "%q cannot be both a file and the folder of %q", dir, name)
 		}
 	}
 	return &one[api.UploadReply]{reply}, nil
@@ -383,13 +384,13 @@ func (s *Server) putLink(ctx context.Context, a api.Artifact) (string, error) {
 func (s *Server) destination(checkpoint string, a api.Attempt, f api.UploadFile, field string, maxSize int64) (api.Artifact, error) {
 	out := api.Artifact{Name: f.Name, Size: f.Size, SHA256: f.SHA256}
 	if err := artifacts.CheckName(f.Name); err != nil {
-		return out, fault(field+".name", "%v", err)
+		return out, problem.Field(field+".name", "%v", err)
 	}
 	if f.Size < 0 || f.Size > maxSize {
-		return out, fault(field+".size", "is %d bytes, want 0 to %d", f.Size, maxSize)
+		return out, problem.Field(field+".size", "is %d bytes, want 0 to %d", f.Size, maxSize)
 	}
 	if !sha256Hex.MatchString(f.SHA256) {
-		return out, fault(field+".sha256", "is not a SHA-256 in hex")
+		return out, problem.Field(field+".sha256", "is not a SHA-256 in hex")
 	}
 	if checkpoint != "" {
 		out.Bucket, out.Key = api.BucketCheckpoints, artifacts.CheckpointKey(a.JobID, checkpoint, a.Fence, f.Name)
@@ -397,10 +398,10 @@ func (s *Server) destination(checkpoint string, a api.Attempt, f api.UploadFile,
 	}
 	var err error
 	if out.Bucket, out.Key, err = artifacts.PlaceKey(f.Place, a.JobID, a.Fence, f.Name); err != nil {
-		return out, fault(field+".place", "%v", err)
+		return out, problem.Field(field+".place", "%v", err)
 	}
 	if !s.seals.seal(a.Fence, out.Bucket+"/"+out.Key, out.SHA256, s.hasEnded) {
-		return out, fault(field+".sha256", "differs from that of an earlier request for %s: an artifact cannot change", f.Name)
+		return out, problem.Field(field+".sha256", "differs from that of an earlier request for %s: an artifact cannot change", f.Name)
 	}
 	return out, nil
 }
@@ -424,19 +425,19 @@ func (s *Server) reportCheckpoint(ctx context.Context, in *checkpointIn) (*done,
 	}
 	saved := in.Body
 	if err := artifacts.CheckSegment(saved.Name); err != nil {
-		return nil, fault("name", "%v", err)
+		return nil, problem.Field("name", "%v", err)
 	}
 	if len(saved.Files) == 0 || len(saved.Files) > maxFiles {
-		return nil, fault("files", "has %d items, want 1 to %d", len(saved.Files), maxFiles)
+		return nil, problem.Field("files", "has %d items, want 1 to %d", len(saved.Files), maxFiles)
 	}
 	for i := range saved.Files {
 		saved.Files[i].URL = ""
 		field := fmt.Sprintf("files[%d]", i)
 		if err := artifacts.CheckName(saved.Files[i].Name); err != nil {
-			return nil, fault(field+".name", "%v", err)
+			return nil, problem.Field(field+".name", "%v", err)
 		}
 		if !artifacts.OwnsCheckpoint(saved.Files[i], a.JobID, saved.Name, a.Fence) {
-			return nil, fault(field+".key", "is not a key of this attempt's checkpoint %s", saved.Name)
+			return nil, problem.Field(field+".key", "is not a key of this attempt's checkpoint %s", saved.Name)
 		}
 	}
 	if err := s.verifyStored(ctx, "files", saved.Files); err != nil {
@@ -465,7 +466,7 @@ func (s *Server) verifyStored(ctx context.Context, field string, list []api.Arti
 		return p
 	}
 	s.Log.Error("cannot check reported files", "err", err)
-	return problem(http.StatusServiceUnavailable, api.ProblemOverloaded, "the object store does not answer: send the report again")
+	return problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "the object store does not answer: send the report again")
 }
 
 type reportIn struct {
@@ -485,19 +486,19 @@ func (s *Server) reportAttempt(ctx context.Context, in *reportIn) (*done, error)
 	switch r.State {
 	case api.AttemptRunning, api.AttemptSucceeded, api.AttemptFailed, api.AttemptCancelled:
 	default:
-		return nil, fault("state", "is %q, want running, succeeded, failed or cancelled", r.State)
+		return nil, problem.Field("state", "is %q, want running, succeeded, failed or cancelled", r.State)
 	}
 	if len(r.Output) > maxOutput {
-		return nil, fault("output", "is %d bytes, at most %d are allowed: write large results to artifacts", len(r.Output), maxOutput)
+		return nil, problem.Field("output", "is %d bytes, at most %d are allowed: write large results to artifacts", len(r.Output), maxOutput)
 	}
 	if len(r.Output) > 0 && string(r.Output) != "null" && r.Output[0] != '{' {
-		return nil, fault("output", "is not a JSON object")
+		return nil, problem.Field("output", "is not a JSON object")
 	}
 	if len(r.Artifacts) > maxFiles {
-		return nil, fault("artifacts", "has %d items, at most %d are allowed", len(r.Artifacts), maxFiles)
+		return nil, problem.Field("artifacts", "has %d items, at most %d are allowed", len(r.Artifacts), maxFiles)
 	}
 	if r.State == api.AttemptFailed && r.Error == nil {
-		return nil, fault("error", "is required if the state is failed")
+		return nil, problem.Field("error", "is required if the state is failed")
 	}
 	if r.Error != nil {
 		r.Error.Retryable = contract.Class(r.Error.Class).Retryable()
@@ -506,10 +507,10 @@ func (s *Server) reportAttempt(ctx context.Context, in *reportIn) (*done, error)
 		r.Artifacts[i].URL = ""
 		field := fmt.Sprintf("artifacts[%d]", i)
 		if err := artifacts.CheckName(r.Artifacts[i].Name); err != nil {
-			return nil, fault(field+".name", "%v", err)
+			return nil, problem.Field(field+".name", "%v", err)
 		}
 		if !artifacts.Owns(r.Artifacts[i], a.JobID, a.Fence) {
-			return nil, fault(field+".key", "is not a key of this attempt's files")
+			return nil, problem.Field(field+".key", "is not a key of this attempt's files")
 		}
 	}
 	// A report of an attempt that has ended is refused below, without asking the store.

@@ -15,6 +15,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/audit"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -186,7 +187,7 @@ func (s *Server) listAudit(ctx context.Context, in *listAuditIn) (*listOut[api.A
 	if q.Oldest {
 		sort = "seq"
 	} else if in.Sort != "" && in.Sort != sort {
-		return nil, fault("sort", "cannot be %.100q; there are seq and -seq", in.Sort)
+		return nil, problem.Field("sort", "cannot be %.100q; there are seq and -seq", in.Sort)
 	}
 	for _, t := range []struct {
 		name, text string
@@ -197,7 +198,7 @@ func (s *Server) listAudit(ctx context.Context, in *listAuditIn) (*listOut[api.A
 		}
 		at, err := time.Parse(time.RFC3339, t.text)
 		if err != nil {
-			return nil, fault(t.name, "is %.100q, want a time such as 2026-12-01T00:00:00Z", t.text)
+			return nil, problem.Field(t.name, "is %.100q, want a time such as 2026-12-01T00:00:00Z", t.text)
 		}
 		*t.to = at
 	}
@@ -207,12 +208,12 @@ func (s *Server) listAudit(ctx context.Context, in *listAuditIn) (*listOut[api.A
 			return nil, err
 		}
 		if q.After, err = strconv.ParseUint(place, 10, 64); err != nil {
-			return nil, fault("cursor", "is not from a list: use the value of next")
+			return nil, problem.Field("cursor", "is not from a list: use the value of next")
 		}
 	}
 	entries, next, err := s.Audit.Read(ctx, q)
 	if err != nil {
-		p := problem(http.StatusServiceUnavailable, api.ProblemOverloaded, "%v", err)
+		p := problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "%v", err)
 		p.Hint = "check the object store; the other entries can be read with since and until"
 		return nil, p
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 )
 
 // Backups makes and finds backups of the state. *backup.Keeper implements it. All methods work only
@@ -99,10 +100,10 @@ type storedFilesIn struct{ Body api.StoredFiles }
 func (s *Server) findMissing(ctx context.Context, in *storedFilesIn) (*one[api.StoredFiles], error) {
 	for i, f := range in.Body.Files {
 		if !slices.Contains(api.Buckets, f.Bucket) {
-			return nil, fault(fmt.Sprintf("files[%d].bucket", i), "is %.100q, want one of %s", f.Bucket, strings.Join(api.Buckets, ", "))
+			return nil, problem.Field(fmt.Sprintf("files[%d].bucket", i), "is %.100q, want one of %s", f.Bucket, strings.Join(api.Buckets, ", "))
 		}
 		if f.Key == "" {
-			return nil, fault(fmt.Sprintf("files[%d].key", i), "is empty")
+			return nil, problem.Field(fmt.Sprintf("files[%d].key", i), "is empty")
 		}
 	}
 	present, err := s.Objects.Present(ctx, in.Body.Files)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 )
 
 // callerAddress returns the address of the client that sent a request. For a request that another
@@ -87,7 +88,7 @@ func (s *Server) stillAllowed(ctx context.Context) error {
 		t.Role, err = auth.EffectiveRole(s.accounts(), t)
 	}
 	if err != nil || !t.Role.Allows(caller.Role) {
-		return problem(http.StatusUnauthorized, api.ProblemUnauthorized, "your access has ended or changed during this request")
+		return problem.New(http.StatusUnauthorized, api.ProblemUnauthorized, "your access has ended or changed during this request")
 	}
 	return nil
 }
@@ -117,14 +118,14 @@ func (s *Server) openStream(r *http.Request) (end func(), err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.open[caller] >= s.MaxCallerStreams {
-		p := problem(http.StatusTooManyRequests, api.ProblemTooMany, "this token has %d open event streams, which is the limit", c.open[caller])
+		p := problem.New(http.StatusTooManyRequests, api.ProblemTooMany, "this token has %d open event streams, which is the limit", c.open[caller])
 		p.Hint = "close some of them, or use a token of its own for each person and program"
 		return nil, p
 	}
 	select {
 	case s.streams <- struct{}{}:
 	default:
-		return nil, problem(http.StatusServiceUnavailable, api.ProblemOverloaded, "too many open event streams: the limit is %d", cap(s.streams))
+		return nil, problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "too many open event streams: the limit is %d", cap(s.streams))
 	}
 	if c.open == nil {
 		c.open = map[string]int{}

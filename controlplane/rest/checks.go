@@ -12,6 +12,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/reader"
 )
 
@@ -44,7 +45,7 @@ func (s *Server) checkDataset(ctx context.Context, in *checkIn) (*one[api.Datase
 	if in.Body.Cursor != "" {
 		var err error
 		if from, err = strconv.Atoi(in.Body.Cursor); err != nil || from < 0 {
-			return nil, fault("cursor", "is %q, want the next of an earlier page", in.Body.Cursor)
+			return nil, problem.Field("cursor", "is %q, want the next of an earlier page", in.Body.Cursor)
 		}
 	}
 	if _, err := s.view(ctx).Dataset(in.ID); err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -288,7 +289,7 @@ func (s *Server) storeKeys(ctx context.Context, in *readIn) (*one[api.Stores], e
 func asGiven(err error) error {
 	var p *api.Problem
 	if err != nil && asProblemDocument(err, &p) {
-		return &problemError{Problem: *p}
+		return &problem.Error{Problem: *p}
 	}
 	return err
 }

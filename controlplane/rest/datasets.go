@@ -15,6 +15,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/artifacts"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/quota"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 	"github.com/tunemesh/tunemesh/internal/failpoint"
@@ -41,11 +42,11 @@ const maxFileName = 255
 func checkFileName(name string) error {
 	switch {
 	case name == "":
-		return fault("name", "is required: use the file name with its extension")
+		return problem.Field("name", "is required: use the file name with its extension")
 	case len(name) > maxFileName:
-		return fault("name", "is %d bytes long, at most %d are allowed", len(name), maxFileName)
+		return problem.Field("name", "is %d bytes long, at most %d are allowed", len(name), maxFileName)
 	case !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) || strings.ContainsAny(name, `/\`):
-		return fault("name", "must be a plain file name without slashes or control characters")
+		return problem.Field("name", "must be a plain file name without slashes or control characters")
 	}
 	return nil
 }
@@ -57,7 +58,7 @@ func (s *Server) uploadDataset(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if kind := r.Header.Get("Content-Type"); strings.HasPrefix(kind, "multipart/") {
-		p := problem(http.StatusUnsupportedMediaType, api.ProblemMediaType, "the body must be the file itself, not %s", kind)
+		p := problem.New(http.StatusUnsupportedMediaType, api.ProblemMediaType, "the body must be the file itself, not %s", kind)
 		p.Hint = "curl --data-binary @file 'SERVER/api/v1/datasets?name=file.csv'"
 		return p
 	}
@@ -73,7 +74,7 @@ func (s *Server) uploadDataset(w http.ResponseWriter, r *http.Request) error {
 		return s.tooLarge()
 	}
 	if r.ContentLength == 0 {
-		return fault("body", "the file is empty")
+		return problem.Field("body", "the file is empty")
 	}
 	rc := http.NewResponseController(w)
 	defer func() { _ = rc.SetReadDeadline(time.Time{}) }()
@@ -98,15 +99,15 @@ func (s *Server) uploadDataset(w http.ResponseWriter, r *http.Request) error {
 	case errors.As(err, &tooLarge):
 		return s.tooLarge()
 	case errors.Is(err, artifacts.ErrEmpty):
-		return fault("body", "the file is empty")
+		return problem.Field("body", "the file is empty")
 	case errors.As(err, &size):
-		return problem(http.StatusBadRequest, api.ProblemMalformed, "%s", size.Error())
+		return problem.New(http.StatusBadRequest, api.ProblemMalformed, "%s", size.Error())
 	case err != nil && body.err != nil && body.err != io.EOF:
 		// The client's connection broke, so it probably does not receive this.
-		return problem(http.StatusBadRequest, api.ProblemMalformed, "the upload was interrupted: %v", body.err)
+		return problem.New(http.StatusBadRequest, api.ProblemMalformed, "the upload was interrupted: %v", body.err)
 	case err != nil:
 		s.Log.Error("cannot store a dataset", "name", name, "err", err)
-		return problem(http.StatusServiceUnavailable, api.ProblemOverloaded, "the object store did not accept the file: try again")
+		return problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "the object store did not accept the file: try again")
 	}
 	if err := failpoint.At(failpoint.AfterDatasetStored); err != nil {
 		return err
@@ -128,7 +129,7 @@ func (s *Server) uploadDataset(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s *Server) tooLarge() error {
-	return problem(http.StatusRequestEntityTooLarge, api.ProblemTooLarge, "the file is larger than %d bytes", s.MaxDatasetBytes)
+	return problem.New(http.StatusRequestEntityTooLarge, api.ProblemTooLarge, "the file is larger than %d bytes", s.MaxDatasetBytes)
 }
 
 // idleTimeoutReader reads a body of any duration, but fails if no data arrive for

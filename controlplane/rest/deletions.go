@@ -12,6 +12,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/consensus"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -114,7 +115,7 @@ func (s *Server) delete(ctx context.Context, kind api.DeletionKind, id string, i
 	}
 	_, err := s.Raft.Apply(ctx, build(d))
 	if errors.Is(err, state.ErrInUse) {
-		p := problem(http.StatusConflict, api.ProblemInUse, "%v", err)
+		p := problem.New(http.StatusConflict, api.ProblemInUse, "%v", err)
 		p.Hint = "delete these jobs first; on the command line, --cascade does it, and --force keeps them, but then they cannot be resumed"
 		return nil, p
 	}
@@ -141,9 +142,9 @@ func (s *Server) mayDelete(ctx context.Context, what, workspace string, by api.O
 		return nil
 	}
 	if createdBy == "" {
-		return problem(http.StatusForbidden, api.ProblemForbidden, "deleting %s requires the role admin", strings.TrimSuffix(what, ","))
+		return problem.Forbidden("deleting %s requires the role admin", strings.TrimSuffix(what, ","))
 	}
-	return problem(http.StatusForbidden, api.ProblemForbidden, "%s was created by %s: only %s or an admin can delete it", what, createdBy, createdBy)
+	return problem.Forbidden("%s was created by %s: only %s or an admin can delete it", what, createdBy, createdBy)
 }
 
 type deleteCheckpointsIn struct {
@@ -162,7 +163,7 @@ func (s *Server) deleteCheckpoints(ctx context.Context, in *deleteCheckpointsIn)
 	}
 	result, err := s.Raft.Apply(ctx, state.DeleteCheckpoints{JobID: job.ID, Names: in.Names, Force: in.Force, By: auth.Caller(ctx).Name, At: s.Clock().UTC()})
 	if errors.Is(err, state.ErrInUse) {
-		p := problem(http.StatusConflict, api.ProblemInUse, "%v", err)
+		p := problem.New(http.StatusConflict, api.ProblemInUse, "%v", err)
 		p.Hint = "use --force to delete it anyway, or name the other checkpoints"
 		return nil, p
 	}
@@ -171,9 +172,9 @@ func (s *Server) deleteCheckpoints(ctx context.Context, in *deleteCheckpointsIn)
 	}
 	if _, err := s.view(ctx).Deletion(api.DeletionCheckpoints, job.ID); err != nil && !result.Created {
 		if len(in.Names) > 0 {
-			return nil, notFound("job %s has no checkpoint %s", job.ID, strings.Join(in.Names, ", "))
+			return nil, problem.NotFound("job %s has no checkpoint %s", job.ID, strings.Join(in.Names, ", "))
 		}
-		return nil, notFound("job %s has no checkpoints", job.ID)
+		return nil, problem.NotFound("job %s has no checkpoints", job.ID)
 	}
 	return s.awaitDeletion(ctx, api.DeletionCheckpoints, job.ID)
 }

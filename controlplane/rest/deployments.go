@@ -18,6 +18,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -118,13 +119,13 @@ func servedModel(view state.View, name string) (base string, size int64, err err
 	base = name
 	if j, err := view.Job(name); err == nil {
 		if _, ok := tunedFiles(view, j.ID); !ok {
-			return "", 0, fault("model", "is job %s, which has not tuned a model", j.ID)
+			return "", 0, problem.Field("model", "is job %s, which has not tuned a model", j.ID)
 		}
 		base = j.Model
 	}
 	m, err := view.Model(base)
 	if err != nil {
-		return "", 0, fault("model", "is %q: there is no such base model, and no job with this id", name)
+		return "", 0, problem.Field("model", "is %q: there is no such base model, and no job with this id", name)
 	}
 	for _, f := range m.Files {
 		if strings.HasSuffix(f.Name, ".safetensors") {
@@ -181,7 +182,7 @@ func (s *Server) deployments(view state.View) []api.Deployment {
 
 // deployment returns a deployment. A job is one if it has no data and a single stage, which serves.
 func (s *Server) deployment(view state.View, id string) (api.Deployment, error) {
-	none := notFound("there is no deployment %q", id)
+	none := problem.NotFound("there is no deployment %q", id)
 	j, err := view.Job(id)
 	if err != nil || !j.Serves() {
 		return api.Deployment{}, none
@@ -275,7 +276,7 @@ func (s *Server) chat(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if d.State == api.DeploymentStopped || d.State == api.DeploymentFailed {
-		p := problem(http.StatusConflict, api.ProblemConflict, "deployment %s is %s: %s", id, d.State, d.Reason)
+		p := problem.Conflict("deployment %s is %s: %s", id, d.State, d.Reason)
 		p.Hint = "create it again with POST /api/v1/deployments"
 		return p
 	}
@@ -284,14 +285,14 @@ func (s *Server) chat(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if !json.Valid(body) {
-		return fault("body", "is not JSON")
+		return problem.Field("body", "is not JSON")
 	}
 	ctx, cancel := s.untilClose(r.Context())
 	defer cancel()
 	out, err := s.exchange(ctx, id, body)
 	if errors.Is(err, errNotReady) {
 		d, _ := s.deployment(s.view(ctx), id)
-		return problem(http.StatusServiceUnavailable, api.ProblemOverloaded, "deployment %s is still starting: %s", id, d.Reason)
+		return problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "deployment %s is still starting: %s", id, d.Reason)
 	}
 	if err != nil {
 		return err

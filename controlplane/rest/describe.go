@@ -17,6 +17,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 )
 
 // Paths of the OpenAPI documents.
@@ -119,7 +120,7 @@ func (s *Server) describeAnswers(o *huma.Operation, need api.Role, problems *hum
 		}
 		statuses = append(statuses, http.StatusBadRequest, http.StatusRequestTimeout, http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType)
 	}
-	content := map[string]*huma.MediaType{problemType: problems}
+	content := map[string]*huma.MediaType{problem.ContentType: problems}
 	if others, ok := o.Metadata[metaErrors].(*huma.MediaType); ok {
 		content["application/json"] = others
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 )
 
 const (
@@ -65,7 +66,7 @@ func (s *Server) startDevice(ctx context.Context, in *startDeviceIn) (*one[api.D
 	d.site, d.known = s.anonymous(in.Sender)
 	d.DeviceLogin = api.DeviceLogin{UserCode: userCode(), Client: in.Body.Client, Address: in.address.String(), ExpiresAt: now.Add(deviceTime)}
 	if !s.logins.devices.add(d, now) {
-		return nil, problem(http.StatusTooManyRequests, api.ProblemTooMany, "too many programs wait for an approval: try again in a few minutes")
+		return nil, problem.New(http.StatusTooManyRequests, api.ProblemTooMany, "too many programs wait for an approval: try again in a few minutes")
 	}
 	return &one[api.DeviceCode]{api.DeviceCode{
 		DeviceCode: d.UserCode + "." + d.secret, UserCode: d.UserCode, URL: "/#approve=" + d.UserCode, ExpiresAt: d.ExpiresAt,
@@ -154,7 +155,7 @@ func (s *Server) finishDevice(ctx context.Context, in *finishDeviceIn) (*one[api
 	code, secret, _ := strings.Cut(in.Body.DeviceCode, ".")
 	d := s.logins.devices.find(code, s.Clock())
 	if d == nil || !sameText(d.secret, secret) {
-		p := problem(http.StatusUnauthorized, api.ProblemUnauthorized, "the code has expired")
+		p := problem.New(http.StatusUnauthorized, api.ProblemUnauthorized, "the code has expired")
 		p.Hint = "start again with `tunemesh login`"
 		return nil, p
 	}
@@ -168,7 +169,7 @@ func (s *Server) finishDevice(ctx context.Context, in *finishDeviceIn) (*one[api
 		return nil, ctx.Err()
 	}
 	if !s.logins.devices.remove(d) || d.session == nil {
-		return nil, problem(http.StatusForbidden, api.ProblemForbidden, "the login was refused in the browser")
+		return nil, problem.Forbidden("the login was refused in the browser")
 	}
 	return s.openLogin(ctx, in.Sender, *d.session)
 }
@@ -181,7 +182,7 @@ func (s *Server) waitingDevice(code string) (*device, error) {
 	if d := s.logins.devices.find(code, s.Clock()); d != nil {
 		return d, nil
 	}
-	return nil, notFound("no program waits with the code %s: it may have expired", code)
+	return nil, problem.NotFound("no program waits with the code %s: it may have expired", code)
 }
 
 func (s *Server) getDevice(_ context.Context, in *deviceIn) (*one[api.DeviceLogin], error) {
@@ -208,7 +209,7 @@ func (s *Server) decideDevice(ctx context.Context, in *decideDeviceIn) (*one[api
 		session = &made
 	}
 	if !s.logins.devices.decide(d, session) {
-		return nil, problem(http.StatusConflict, api.ProblemConflict, "this login was already decided")
+		return nil, problem.Conflict("this login was already decided")
 	}
 	return &one[api.DeviceLogin]{d.DeviceLogin}, nil
 }

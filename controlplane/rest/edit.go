@@ -3,13 +3,13 @@ package rest
 import (
 	"context"
 	"maps"
-	"net/http"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -54,14 +54,14 @@ func (s *Server) editDataset(ctx context.Context, in *editIn) (*one[api.Dataset]
 	case err != nil:
 		return nil, err
 	case len(in.Body.Labels) > 0:
-		return nil, fault("labels", "cannot be set: only jobs have labels")
+		return nil, problem.Field("labels", "cannot be set: only jobs have labels")
 	case name != nil:
 		if err := checkFileName(*name); err != nil {
 			return nil, err
 		}
 		// Jobs read the file by its extension.
 		if extension := extensions(d.Name); !strings.HasSuffix(*name, extension) || *name == extension {
-			return nil, fault("name", "is %q, but must keep the extension %s", *name, extension)
+			return nil, problem.Field("name", "is %q, but must keep the extension %s", *name, extension)
 		}
 	}
 	if _, err := s.Raft.Apply(ctx, in.guard(state.KindDataset, in.ID, edited(api.DeletionDataset, in.ID, in.Body))); err != nil {
@@ -90,9 +90,9 @@ type editModelIn struct {
 func (s *Server) editModel(ctx context.Context, in *editModelIn) (*one[api.Model], error) {
 	switch {
 	case in.Body.Name != nil:
-		return nil, fault("name", "cannot be changed, because jobs refer to it: import the model under another name")
+		return nil, problem.Field("name", "cannot be changed, because jobs refer to it: import the model under another name")
 	case len(in.Body.Labels) > 0:
-		return nil, fault("labels", "cannot be set: only jobs have labels")
+		return nil, problem.Field("labels", "cannot be set: only jobs have labels")
 	}
 	if _, err := s.view(ctx).Model(in.Name); err != nil {
 		return nil, err
@@ -116,7 +116,7 @@ func (s *Server) mayChange(ctx context.Context, what, workspace string, by api.O
 	if createdBy == "" {
 		createdBy = "somebody else"
 	}
-	return problem(http.StatusForbidden, api.ProblemForbidden, "%s was created by %s: only they or an admin can change it", what, createdBy)
+	return problem.Forbidden("%s was created by %s: only they or an admin can change it", what, createdBy)
 }
 
 // planDeletion returns what a deletion would remove.

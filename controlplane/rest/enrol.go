@@ -16,6 +16,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -66,7 +67,7 @@ func (s *Server) enrolRoutes() {
 
 func (s *Server) challenge(_ context.Context, in *idIn) (*one[api.Challenge], error) {
 	if !nodeID.MatchString(in.ID) {
-		return nil, fault("id", "is not a valid node id")
+		return nil, problem.Field("id", "is not a valid node id")
 	}
 	now := s.Clock()
 	return &one[api.Challenge]{api.Challenge{Challenge: s.challenges.create(in.ID, now), ExpiresAt: now.Add(challengeTime).UTC()}}, nil
@@ -88,15 +89,15 @@ func (s *Server) enrol(ctx context.Context, in *enrolIn) (*one[api.EnrolReply], 
 	r := in.Body
 	switch {
 	case len(r.PublicKey) != ed25519.PublicKeySize:
-		return nil, fault("public_key", "is %d bytes long, want %d", len(r.PublicKey), ed25519.PublicKeySize)
+		return nil, problem.Field("public_key", "is %d bytes long, want %d", len(r.PublicKey), ed25519.PublicKeySize)
 	case in.ID != nodeIDOf(r.PublicKey):
-		return nil, fault("id", "does not belong to this key, whose id is %s", nodeIDOf(r.PublicKey))
+		return nil, problem.Field("id", "does not belong to this key, whose id is %s", nodeIDOf(r.PublicKey))
 	case r.Name == "" || len(r.Name) > maxFileName:
-		return nil, fault("name", "is %d bytes long, want 1 to %d", len(r.Name), maxFileName)
+		return nil, problem.Field("name", "is %d bytes long, want 1 to %d", len(r.Name), maxFileName)
 	case !s.challenges.valid(in.ID, r.Challenge, s.Clock(), challengeTime):
-		return nil, problem(http.StatusUnauthorized, api.ProblemChallenge, "the challenge has expired or is from another server: request a new one")
+		return nil, problem.New(http.StatusUnauthorized, api.ProblemChallenge, "the challenge has expired or is from another server: request a new one")
 	case !ed25519.Verify(r.PublicKey, api.EnrolMessage(in.ID, r.Challenge), r.Signature):
-		return nil, problem(http.StatusUnauthorized, api.ProblemUnauthorized, "the signature does not match the node's key")
+		return nil, problem.New(http.StatusUnauthorized, api.ProblemUnauthorized, "the signature does not match the node's key")
 	}
 	now := s.Clock().UTC()
 	secret, credential := auth.NewToken("node "+in.ID, api.RoleNode, now)
@@ -147,11 +148,11 @@ func (s *Server) checkEnrolment(command *state.EnrolNode, authorization string) 
 // refusedToken converts the state's error about the join token into a 401, and returns nil for
 // any other error.
 func refusedToken(err error) error {
-	p, ok := err.(*problemError)
+	p, ok := err.(*problem.Error)
 	if !ok || len(p.Errors) != 1 || p.Errors[0].Field != "token" {
 		return nil
 	}
-	return problem(http.StatusUnauthorized, api.ProblemUnauthorized, "the token %s", p.Errors[0].Message)
+	return problem.New(http.StatusUnauthorized, api.ProblemUnauthorized, "the token %s", p.Errors[0].Message)
 }
 
 // exclude returns a function that replaces the gossip key if the node had it and has just been
@@ -193,10 +194,10 @@ func requireNode(ctx context.Context, nodeID string) error {
 	case nodeID:
 		return nil
 	case "":
-		p := problem(http.StatusForbidden, api.ProblemForbidden, "a join token is only for enrolling: the agent must use the credential that it gets when it enrols")
+		p := problem.Forbidden("a join token is only for enrolling: the agent must use the credential that it gets when it enrols")
 		p.Hint = "upgrade the agent if it is older than the cluster"
 		return p
 	default:
-		return problem(http.StatusForbidden, api.ProblemForbidden, "the credential belongs to node %s, not to %s", token.NodeID, nodeID)
+		return problem.Forbidden("the credential belongs to node %s, not to %s", token.NodeID, nodeID)
 	}
 }

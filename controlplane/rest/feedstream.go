@@ -15,6 +15,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -63,7 +64,7 @@ func parseViewer(r *http.Request, now time.Time) (viewer, error) {
 		v.topics = map[api.Topic]bool{}
 		for name := range set(q.Get("topics"), strings.TrimSpace) {
 			if !slices.Contains(api.Topics, api.Topic(name)) {
-				return v, fault("topics", "has no topic %q: choose from jobs, nodes, datasets, models and metrics", name)
+				return v, problem.Field("topics", "has no topic %q: choose from jobs, nodes, datasets, models and metrics", name)
 			}
 			v.topics[api.Topic(name)] = true
 		}
@@ -78,7 +79,7 @@ func parseViewer(r *http.Request, now time.Time) (viewer, error) {
 	index, at, _ := strings.Cut(after, "-")
 	var err error
 	if v.cursor, err = strconv.ParseUint(index, 10, 64); err != nil {
-		return v, fault(field, "is %q, want the cursor of a synced message", after)
+		return v, problem.Field(field, "is %q, want the cursor of a synced message", after)
 	}
 	seconds, err := strconv.ParseInt(at, 36, 64)
 	v.old = at != "" && (err != nil || now.Sub(time.Unix(seconds, 0)) > cursorAge)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 )
 
 // Hosts refuses requests for names that are not the server's. Otherwise a web page could let its own
@@ -34,7 +35,7 @@ func (h Hosts) Wrap(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
-		p := problem(http.StatusMisdirectedRequest, api.ProblemForbidden, "this server does not know the host name %q", name)
+		p := problem.New(http.StatusMisdirectedRequest, api.ProblemForbidden, "this server does not know the host name %q", name)
 		p.Hint = "use the server's address, or start it with " + h.Setting + " " + name
 		writeProblem(w, r, &p.Problem)
 	})

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -29,7 +30,7 @@ import (
 
 // keyReused returns the error for a key that was already used with another body.
 func keyReused() error {
-	p := problem(http.StatusUnprocessableEntity, api.ProblemKeyReused, "this Idempotency-Key was already used for another request")
+	p := problem.New(http.StatusUnprocessableEntity, api.ProblemKeyReused, "this Idempotency-Key was already used for another request")
 	p.Hint = "use a new key for each new request, and the same key only to repeat a request"
 	return p
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -45,7 +46,7 @@ func (s *Server) serveJobFile(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if !s.mayRead(r.Context(), r.PathValue("id"), file) {
-		return problem(http.StatusForbidden, api.ProblemForbidden, "reading %s requires the role user, because it may contain training data", file.Name)
+		return problem.Forbidden("reading %s requires the role user, because it may contain training data", file.Name)
 	}
 	object, err := s.Objects.Open(r.Context(), file.Bucket, file.Key)
 	if err != nil {
@@ -101,9 +102,9 @@ func findFile(view state.View, job, name string) (api.Artifact, error) {
 	}
 	switch len(found) {
 	case 0:
-		return api.Artifact{}, notFound("job %s has no file %q", job, name)
+		return api.Artifact{}, problem.NotFound("job %s has no file %q", job, name)
 	case 1:
 		return found[0], nil
 	}
-	return api.Artifact{}, fault("path", "is a file of several stages: choose from %s", strings.Join(paths, ", "))
+	return api.Artifact{}, problem.Field("path", "is a file of several stages: choose from %s", strings.Join(paths, ", "))
 }

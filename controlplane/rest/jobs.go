@@ -9,6 +9,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -49,7 +50,7 @@ func (s *Server) getJob(ctx context.Context, in *getJobIn) (*one[api.JobDetail],
 	if in.Wait != "" {
 		var err error
 		if wait, err = time.ParseDuration(in.Wait); err != nil || wait < 0 || wait > maxWait {
-			return nil, fault("wait", "is %.100q, want a duration of at most 1m, such as 60s; repeat the request to wait longer", in.Wait)
+			return nil, problem.Field("wait", "is %.100q, want a duration of at most 1m, such as 60s; repeat the request to wait longer", in.Wait)
 		}
 	}
 	if err := s.fresh(ctx, in.ReadParams); err != nil {
@@ -91,7 +92,7 @@ func (s *Server) awaitEnd(ctx context.Context, id string, wait time.Duration) er
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 				return nil
 			}
-			return notLeader() // another server leads now, or this one stops
+			return problem.NotLeader() // another server leads now, or this one stops
 		}
 	}
 }
@@ -156,7 +157,7 @@ func (s *Server) findJobs(ctx context.Context, in *listJobsIn) (*listOut[api.Job
 		}
 		at, id, _ := strings.Cut(place, "\x00")
 		if filter.BeforeAt, err = time.Parse(sortableTime, at); err != nil || id == "" {
-			return nil, fault("cursor", "is not from this list")
+			return nil, problem.Field("cursor", "is not from this list")
 		}
 		filter.BeforeID = id
 	}

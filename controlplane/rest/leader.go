@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 )
 
 // forwardedHeader marks a request that another server forwarded. It is not forwarded again.
@@ -63,7 +65,7 @@ func newLeaderProxy(raft Raft, dial dialFunc, secure *tls.Config, key string, lo
 		},
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
-			out := notLeader()
+			out := problem.NotLeader()
 			var op *net.OpError
 			if !(errors.As(err, &op) && op.Op == "dial") && r.Method != http.MethodGet && r.Method != http.MethodHead {
 				out.Detail = "the connection to the leader broke during this request"
@@ -100,7 +102,7 @@ func (s *Server) toLeader(next http.Handler) http.Handler {
 		if isStale(r) {
 			if s.Leader != nil && !s.upToDate() {
 				// A read replica that was removed never learns which tokens are revoked.
-				writeProblem(w, r, &notLeader().Problem)
+				writeProblem(w, r, &problem.NotLeader().Problem)
 				return
 			}
 			w.Header().Set(contactHeader, s.staleness())
@@ -113,7 +115,7 @@ func (s *Server) toLeader(next http.Handler) http.Handler {
 		}
 		if s.Raft.IsLeader() {
 			if s.Raft.Leading(r.Context()) != nil {
-				writeProblem(w, r, &notLeader().Problem)
+				writeProblem(w, r, &problem.NotLeader().Problem)
 				return
 			}
 			serve(r)
@@ -130,7 +132,7 @@ func (s *Server) toLeader(next http.Handler) http.Handler {
 		leader, known := s.Raft.LeaderHTTP()
 		target, err := url.Parse(leader)
 		if !known || err != nil || target.Host == "" || r.Header.Get(forwardedHeader) != "" {
-			writeProblem(w, r, &notLeader().Problem)
+			writeProblem(w, r, &problem.NotLeader().Problem)
 			return
 		}
 		w.Header().Del("X-Content-Type-Options") // the leader's response has its own

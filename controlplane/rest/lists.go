@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tunemesh/tunemesh/controlplane/problem"
+
 	"github.com/danielgtaylor/huma/v2"
 )
 
@@ -62,7 +64,7 @@ func (o order[T]) page(items []T, p ListParams) (*listOut[T], error) {
 	field, reverse := strings.CutPrefix(sort, "-")
 	key := o.by[field]
 	if key == nil && sort != "" {
-		return nil, fault("sort", "cannot be %.100q%s", p.Sort, instead(field, slices.Sorted(maps.Keys(o.by))))
+		return nil, problem.Field("sort", "cannot be %.100q%s", p.Sort, instead(field, slices.Sorted(maps.Keys(o.by))))
 	}
 	type row struct {
 		place string
@@ -110,10 +112,10 @@ func openCursor(text, sort string) (string, error) {
 	data, err := base64.RawURLEncoding.DecodeString(text)
 	was, place, ok := strings.Cut(string(data), "\n")
 	if err != nil || !ok {
-		return "", fault("cursor", "is not from a list: use the value of next")
+		return "", problem.Field("cursor", "is not from a list: use the value of next")
 	}
 	if was != sort {
-		return "", fault("cursor", "is from a list with another order: repeat the parameter sort")
+		return "", problem.Field("cursor", "is from a list with another order: repeat the parameter sort")
 	}
 	return place, nil
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/auth/openid"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -136,8 +137,8 @@ func (s *Server) checkPassword(ctx context.Context, email, password string, from
 		right, wait = s.logins.guesses.Try(email, from.address, time.Now())
 	}
 	if wait > 0 {
-		p := problem(http.StatusTooManyRequests, api.ProblemTooMany, "too many wrong passwords: wait %d seconds", int(math.Ceil(wait.Seconds())))
-		p.wait = wait
+		p := problem.New(http.StatusTooManyRequests, api.ProblemTooMany, "too many wrong passwords: wait %d seconds", int(math.Ceil(wait.Seconds())))
+		p.Wait = wait
 		return api.User{}, "", p
 	}
 	ctx, cancel := context.WithTimeout(ctx, hashWait)
@@ -151,7 +152,7 @@ func (s *Server) checkPassword(ctx context.Context, email, password string, from
 		if by := state.Actor(ctx); by != nil && user.ID != "" {
 			by.Object = "user/" + user.ID // for the audit log
 		}
-		p := problem(http.StatusUnauthorized, api.ProblemUnauthorized, "the e-mail address or the password is wrong")
+		p := problem.New(http.StatusUnauthorized, api.ProblemUnauthorized, "the e-mail address or the password is wrong")
 		p.Hint = "if you have forgotten the password, ask an admin of the mesh for a link to choose a new one"
 		return api.User{}, "", p
 	}
@@ -163,7 +164,7 @@ func (s *Server) checkPassword(ctx context.Context, email, password string, from
 }
 
 func disabled() error {
-	p := problem(http.StatusForbidden, api.ProblemForbidden, "this account is disabled")
+	p := problem.Forbidden("this account is disabled")
 	p.Hint = "ask an admin of the mesh to enable it"
 	return p
 }
@@ -266,7 +267,7 @@ func (s *Server) refresh(ctx context.Context, in *refreshIn) (*one[api.Login], e
 func (s *Server) loginOf(refreshToken string) (api.Token, error) {
 	session, err := auth.Authenticate(s.accounts(), refreshToken)
 	if err != nil || session.Kind != api.TokenLogin || session.Expired(s.Clock()) {
-		p := problem(http.StatusUnauthorized, api.ProblemUnauthorized, "the login has expired or was ended")
+		p := problem.New(http.StatusUnauthorized, api.ProblemUnauthorized, "the login has expired or was ended")
 		p.Hint = "log in again with `tunemesh login`"
 		return session, p
 	}

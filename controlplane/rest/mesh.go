@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -65,7 +66,7 @@ func (s *Server) changeNode(ctx context.Context, in *changeNodeIn) (*one[api.Nod
 		defer s.exclude(ctx, in.ID)()
 		commands = append(commands, state.ApproveNode{NodeID: in.ID, Reject: in.Body.Approval == api.ApprovalRejected})
 	default:
-		return nil, fault("approval", "is %q, want %s or %s", in.Body.Approval, api.ApprovalApproved, api.ApprovalRejected)
+		return nil, problem.Field("approval", "is %q, want %s or %s", in.Body.Approval, api.ApprovalApproved, api.ApprovalRejected)
 	}
 	if in.Body.Drain != nil {
 		commands = append(commands, state.SetDrain{NodeID: in.ID, Drain: *in.Body.Drain})
@@ -109,19 +110,19 @@ const readyTime = 2 * time.Second
 
 func (s *Server) readyz(ctx context.Context, _ *struct{}) (*one[health], error) {
 	if _, known := s.Raft.LeaderHTTP(); !known && !s.Raft.IsLeader() {
-		return nil, notLeader()
+		return nil, problem.NotLeader()
 	}
 	ctx, cancel := context.WithTimeout(ctx, readyTime)
 	defer cancel()
 	if err := s.Objects.Ping(ctx); err != nil {
-		return nil, problem(http.StatusServiceUnavailable, api.ProblemNotReady, "the object store does not answer: %v", err)
+		return nil, problem.New(http.StatusServiceUnavailable, api.ProblemNotReady, "the object store does not answer: %v", err)
 	}
 	if s.Raft.IsLeader() {
 		if err := s.Raft.ConsistentRead(ctx); err != nil {
 			return nil, err
 		}
 		if s.Prepared != nil && !s.Prepared() {
-			return nil, problem(http.StatusServiceUnavailable, api.ProblemNotReady, "the mesh is still starting: some base models are not in the object store yet")
+			return nil, problem.New(http.StatusServiceUnavailable, api.ProblemNotReady, "the mesh is still starting: some base models are not in the object store yet")
 		}
 	}
 	return &one[health]{health{Status: "ready", Leader: s.Raft.IsLeader(), Index: s.view(ctx).Index()}}, nil

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/shape"
 )
 
@@ -85,7 +86,7 @@ func (s *Server) readBody(next http.Handler) http.Handler {
 			return
 		}
 		if err := bodyShape(pattern).Check(data); err != nil {
-			writeProblem(w, r, &problem(http.StatusBadRequest, api.ProblemInvalid, "the request's body %v", err).Problem)
+			writeProblem(w, r, &problem.New(http.StatusBadRequest, api.ProblemInvalid, "the request's body %v", err).Problem)
 			return
 		}
 		r.Body = io.NopCloser(bytes.NewReader(data))
@@ -99,13 +100,13 @@ func bodyProblem(err error, limit int64) *api.Problem {
 	var encoding *encodingError
 	switch {
 	case errors.As(err, &encoding):
-		return &problem(http.StatusUnsupportedMediaType, api.ProblemMediaType, "the request's body cannot be read: %v", err).Problem
+		return &problem.New(http.StatusUnsupportedMediaType, api.ProblemMediaType, "the request's body cannot be read: %v", err).Problem
 	case errors.As(err, &tooLarge):
-		return &problem(http.StatusRequestEntityTooLarge, api.ProblemTooLarge, "the request's body is larger than %d bytes", limit).Problem
+		return &problem.New(http.StatusRequestEntityTooLarge, api.ProblemTooLarge, "the request's body is larger than %d bytes", limit).Problem
 	case errors.As(err, &timeout) && timeout.Timeout():
-		return &problem(http.StatusRequestTimeout, api.ProblemTimeout, "the request's body did not arrive in time").Problem
+		return &problem.New(http.StatusRequestTimeout, api.ProblemTimeout, "the request's body did not arrive in time").Problem
 	}
-	return &problem(http.StatusBadRequest, api.ProblemMalformed, "the request's body cannot be read: %v", err).Problem
+	return &problem.New(http.StatusBadRequest, api.ProblemMalformed, "the request's body cannot be read: %v", err).Problem
 }
 
 // notFound responds if no route matches a request: with the web UI if a browser wants a page,
@@ -120,11 +121,11 @@ func (s *Server) notFound(mux *http.ServeMux) http.Handler {
 		mux.ServeHTTP(&found, r)
 		if found.status == http.StatusMethodNotAllowed {
 			w.Header().Set("Allow", found.Header().Get("Allow"))
-			writeProblem(w, r, &problem(found.status, api.ProblemMethod, "%s is not allowed here; allowed: %s", r.Method, found.Header().Get("Allow")).Problem)
+			writeProblem(w, r, &problem.New(found.status, api.ProblemMethod, "%s is not allowed here; allowed: %s", r.Method, found.Header().Get("Allow")).Problem)
 			return
 		}
 		if r.URL.Path == "/v1" || strings.HasPrefix(r.URL.Path, "/v1/") {
-			p := problem(http.StatusNotFound, api.ProblemNotFound, "/v1 is reserved for an API that is compatible with OpenAI's, to ask models; this version does not have it yet")
+			p := problem.New(http.StatusNotFound, api.ProblemNotFound, "/v1 is reserved for an API that is compatible with OpenAI's, to ask models; this version does not have it yet")
 			p.Hint = "the API of Tunemesh itself is at /api/v1; see /docs"
 			writeProblem(w, r, &p.Problem)
 			return
@@ -132,7 +133,7 @@ func (s *Server) notFound(mux *http.ServeMux) http.Handler {
 		if !versioned(r.URL.Path) && s.ui.Serve(w, r) {
 			return
 		}
-		writeProblem(w, r, &problem(http.StatusNotFound, api.ProblemNotFound, "%s does not exist; see /docs for all routes", r.URL.Path).Problem)
+		writeProblem(w, r, &problem.New(http.StatusNotFound, api.ProblemNotFound, "%s does not exist; see /docs for all routes", r.URL.Path).Problem)
 	})
 }
 
@@ -161,7 +162,7 @@ func (s *Server) recoverPanics(next http.Handler) http.Handler {
 				panic(p)
 			default:
 				s.Log.Error("request handler panicked", "method", r.Method, "path", r.URL.Path, "panic", p, "stack", string(debug.Stack()))
-				writeProblem(w, r, &problem(http.StatusInternalServerError, api.ProblemInternal, "internal error; see the server's log").Problem)
+				writeProblem(w, r, &problem.New(http.StatusInternalServerError, api.ProblemInternal, "internal error; see the server's log").Problem)
 			}
 		}()
 		w.Header().Set("X-Content-Type-Options", "nosniff")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/artifacts"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 )
 
 // baseFiles holds files of registered base models by SHA-256.
@@ -37,7 +38,7 @@ func (s *Server) changesModel(ctx context.Context, name string) bool {
 }
 
 func sharedModel(name string) error {
-	return problem(http.StatusForbidden, api.ProblemForbidden, "model %s is shared by all workspaces: changing it requires the role admin", name)
+	return problem.Forbidden("model %s is shared by all workspaces: changing it requires the role admin", name)
 }
 
 // inOrderOf returns files in the order in which want lists their names.
@@ -90,5 +91,5 @@ func (s *Server) verifyModel(ctx context.Context, model api.Model) error {
 		return p
 	}
 	s.Log.Error("cannot read the files of a model", "err", err)
-	return problem(http.StatusServiceUnavailable, api.ProblemOverloaded, "the object store does not answer: try again")
+	return problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "the object store does not answer: try again")
 }

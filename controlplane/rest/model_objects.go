@@ -6,6 +6,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/artifacts"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 )
 
 type modelObjectsIn struct {
@@ -16,17 +17,17 @@ type modelObjectsIn struct {
 // the bucket models, so that they can be imported.
 func (s *Server) listModelObjects(ctx context.Context, in *modelObjectsIn) (*one[api.ModelObjects], error) {
 	if err := artifacts.CheckModel(in.Name); err != nil {
-		return nil, fault("name", "%v", err)
+		return nil, problem.Field("name", "%v", err)
 	}
 	if w := api.ModelWorkspace(in.Name); !s.view(ctx).Sees(w) {
-		return nil, notFound("there is no file directly under %s/%s", api.BucketModels, artifacts.ModelPrefix(in.Name))
+		return nil, problem.NotFound("there is no file directly under %s/%s", api.BucketModels, artifacts.ModelPrefix(in.Name))
 	}
 	files, err := s.Objects.List(ctx, api.BucketModels, artifacts.ModelPrefix(in.Name), maxModelFiles)
 	if err != nil {
 		return nil, err
 	}
 	if len(files) == 0 {
-		p := problem(http.StatusNotFound, api.ProblemNotFound, "there is no file directly under %s/%s", api.BucketModels, artifacts.ModelPrefix(in.Name))
+		p := problem.New(http.StatusNotFound, api.ProblemNotFound, "there is no file directly under %s/%s", api.BucketModels, artifacts.ModelPrefix(in.Name))
 		p.Hint = "copy the model's files there with an S3 client"
 		return nil, p
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/artifacts"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -33,7 +34,7 @@ type modelUploadsIn struct {
 func (s *Server) requestModelUploads(ctx context.Context, in *modelUploadsIn) (*one[api.UploadReply], error) {
 	model, faults := checkModel(s.view(ctx), in.Name, in.Body.Files, s.baseFiles(in.Name))
 	if len(faults) > 0 {
-		return nil, invalid(faults...)
+		return nil, problem.Invalid(faults...)
 	}
 	paid, err := s.reserveModel(ctx, model.Workspace, model.Files, nil)
 	if err != nil {
@@ -93,18 +94,18 @@ func (s *Server) createModel(ctx context.Context, in *createModelIn) (*createMod
 		faults = append(faults, api.FieldError{Field: "parameters", Message: "is negative"})
 	}
 	if len(faults) > 0 {
-		return nil, invalid(faults...)
+		return nil, problem.Invalid(faults...)
 	}
 	have, err := s.view(ctx).Model(model.Name)
 	switch {
 	case err == nil && have.SHA256 == model.SHA256:
 		return &createModelOut{http.StatusOK, have}, s.verifyStored(ctx, "files", inOrderOf(model.Files, have.Files))
 	case err == nil && !m.Replace:
-		p := problem(http.StatusConflict, api.ProblemConflict, "model %q already exists with other files", model.Name)
+		p := problem.Conflict("model %q already exists with other files", model.Name)
 		p.Hint = "choose another name, or replace the model"
 		return nil, p
 	case err == nil && !s.changesModel(ctx, model.Name):
-		return nil, problem(http.StatusForbidden, api.ProblemForbidden, "replacing model %q requires the role admin", model.Name)
+		return nil, problem.Forbidden("replacing model %q requires the role admin", model.Name)
 	case err != nil && !errors.Is(err, state.ErrNotFound):
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/artifacts"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 )
 
 func (s *Server) multipartRoutes() {
@@ -45,7 +46,7 @@ func step[In any](locate func(context.Context, *In) (multipartFile, error), do p
 			return nil, err
 		}
 		if len(f.uploadID) > maxUploadID {
-			return nil, fault("upload_id", "is %d bytes long, at most %d are allowed", len(f.uploadID), maxUploadID)
+			return nil, problem.Field("upload_id", "is %d bytes long, at most %d are allowed", len(f.uploadID), maxUploadID)
 		}
 		m, err := do(ctx, f)
 		if err != nil {
@@ -72,7 +73,7 @@ func (s *Server) attemptFile(ctx context.Context, in *multipartIn) (multipartFil
 	}
 	if in.Body.Checkpoint != "" {
 		if err := artifacts.CheckSegment(in.Body.Checkpoint); err != nil {
-			return f, fault("checkpoint", "%v", err)
+			return f, problem.Field("checkpoint", "%v", err)
 		}
 	}
 	f.file, err = s.destination(in.Body.Checkpoint, a, in.Body.File, "file", api.MaxObject)
@@ -88,11 +89,11 @@ func (s *Server) modelFile(ctx context.Context, in *modelMultipartIn) (multipart
 	f := multipartFile{uploadID: in.Body.UploadID, parts: in.Body.Parts}
 	model, faults := checkModel(s.view(ctx), in.Name, in.Body.Files, s.baseFiles(in.Name))
 	if len(faults) > 0 {
-		return f, invalid(faults...)
+		return f, problem.Invalid(faults...)
 	}
 	i := slices.IndexFunc(model.Files, func(a api.Artifact) bool { return a.Name == in.Body.File })
 	if i < 0 {
-		return f, fault("file", "%q is not a file of the model", in.Body.File)
+		return f, problem.Field("file", "%q is not a file of the model", in.Body.File)
 	}
 	f.file, f.workspace = model.Files[i], model.Workspace
 	return f, nil
@@ -113,17 +114,17 @@ func (s *Server) withRoom(do partsStep) partsStep {
 
 func checkParts(parts []api.UploadPart) error {
 	if len(parts) > api.MaxPartLinks {
-		return fault("parts", "has %d items, want 1 to %d", len(parts), api.MaxPartLinks)
+		return problem.Field("parts", "has %d items, want 1 to %d", len(parts), api.MaxPartLinks)
 	}
 	for i, p := range parts {
 		field := fmt.Sprintf("parts[%d]", i)
 		switch {
 		case p.Number < 1 || p.Number > api.MaxParts:
-			return fault(field+".number", "is %d, want 1 to %d", p.Number, api.MaxParts)
+			return problem.Field(field+".number", "is %d, want 1 to %d", p.Number, api.MaxParts)
 		case p.Size < 0 || p.Size > api.MaxPut:
-			return fault(field+".size", "is %d bytes, want 0 to %d", p.Size, int64(api.MaxPut))
+			return problem.Field(field+".size", "is %d bytes, want 0 to %d", p.Size, int64(api.MaxPut))
 		case !sha256Hex.MatchString(p.SHA256):
-			return fault(field+".sha256", "is not a SHA-256 in hex")
+			return problem.Field(field+".sha256", "is not a SHA-256 in hex")
 		}
 	}
 	return nil
@@ -155,10 +156,10 @@ func (s *Server) cannotBegin(err error) error {
 func (s *Server) linkParts(ctx context.Context, f multipartFile) (api.Multipart, error) {
 	m := api.Multipart{UploadID: f.uploadID}
 	if f.uploadID == "" {
-		return m, fault("upload_id", "is required")
+		return m, problem.Field("upload_id", "is required")
 	}
 	if len(f.parts) == 0 {
-		return m, fault("parts", "has 0 items, want 1 to %d", api.MaxPartLinks)
+		return m, problem.Field("parts", "has 0 items, want 1 to %d", api.MaxPartLinks)
 	}
 	if err := checkParts(f.parts); err != nil {
 		return m, err
@@ -167,7 +168,7 @@ func (s *Server) linkParts(ctx context.Context, f multipartFile) (api.Multipart,
 		var err error
 		p.URL, err = s.Objects.PresignPart(f.paid.links(ctx, p.Size), f.file.Bucket, f.file.Key, f.uploadID, p)
 		if errors.Is(err, artifacts.ErrNoUpload) {
-			return m, fault("upload_id", "is not the ID of an upload")
+			return m, problem.Field("upload_id", "is not the ID of an upload")
 		}
 		if err != nil {
 			return m, err
@@ -180,7 +181,7 @@ func (s *Server) linkParts(ctx context.Context, f multipartFile) (api.Multipart,
 func (s *Server) completeParts(ctx context.Context, f multipartFile) (api.Multipart, error) {
 	m := api.Multipart{UploadID: f.uploadID, Done: true}
 	if f.uploadID == "" {
-		return m, fault("upload_id", "is required")
+		return m, problem.Field("upload_id", "is required")
 	}
 	err := s.Objects.CompleteMultipart(ctx, f.file.Bucket, f.file.Key, f.uploadID, f.file.Size, f.file.SHA256)
 	var incomplete *artifacts.IncompleteError
@@ -195,7 +196,7 @@ func (s *Server) completeParts(ctx context.Context, f multipartFile) (api.Multip
 
 func (s *Server) abortParts(ctx context.Context, f multipartFile) (api.Multipart, error) {
 	if f.uploadID == "" {
-		return api.Multipart{}, fault("upload_id", "is required")
+		return api.Multipart{}, problem.Field("upload_id", "is required")
 	}
 	if err := s.Objects.AbortMultipart(ctx, f.file.Bucket, f.file.Key, f.uploadID); err != nil {
 		return api.Multipart{}, s.storeFailed("cannot abort the upload", err)
@@ -204,8 +205,8 @@ func (s *Server) abortParts(ctx context.Context, f multipartFile) (api.Multipart
 }
 
 // notStored returns the error for files that must be uploaded again.
-func notStored(format string, args ...any) *problemError {
-	p := problem(http.StatusUnprocessableEntity, api.ProblemNotStored, format, args...)
+func notStored(format string, args ...any) *problem.Error {
+	p := problem.New(http.StatusUnprocessableEntity, api.ProblemNotStored, format, args...)
 	p.Hint = "upload it again"
 	return p
 }
@@ -213,5 +214,5 @@ func notStored(format string, args ...any) *problemError {
 // storeFailed logs an error of the object store and returns a 503.
 func (s *Server) storeFailed(what string, err error) error {
 	s.Log.Warn("object store: "+what, "err", err)
-	return problem(http.StatusServiceUnavailable, api.ProblemOverloaded, "the object store does not answer: %s; try again", what)
+	return problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "the object store does not answer: %s; try again", what)
 }

@@ -2,11 +2,11 @@ package rest
 
 import (
 	"context"
-	"net/http"
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 )
 
 const userPrefix = "user_"
@@ -38,13 +38,13 @@ func mayCreate(ctx context.Context, r api.TokenRequest) error {
 	case caller.Role.Allows(api.RoleAdmin):
 		return nil
 	case caller.UserID == "":
-		return problem(http.StatusForbidden, api.ProblemForbidden, "only admins create tokens that belong to no account")
+		return problem.Forbidden("only admins create tokens that belong to no account")
 	case !personal || r.Program:
-		return problem(http.StatusForbidden, api.ProblemForbidden, "only admins create tokens for machines, servers and programs")
+		return problem.Forbidden("only admins create tokens for machines, servers and programs")
 	case r.Unlimited:
-		return problem(http.StatusForbidden, api.ProblemForbidden, "only admins create tokens without rate limits")
+		return problem.Forbidden("only admins create tokens without rate limits")
 	case !caller.Role.Allows(r.Role):
-		return problem(http.StatusForbidden, api.ProblemForbidden, "you have the role %s, so you cannot create a token of the role %s", caller.Role, r.Role)
+		return problem.Forbidden("you have the role %s, so you cannot create a token of the role %s", caller.Role, r.Role)
 	}
 	return nil
 }

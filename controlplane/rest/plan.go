@@ -13,6 +13,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/reader"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 	"github.com/tunemesh/tunemesh/trainer/plan"
@@ -57,11 +58,11 @@ func (s *Server) planJob(ctx context.Context, in *planIn) (*planOut, error) {
 		faults = slices.DeleteFunc(faults, func(f api.FieldError) bool { return f.Field == "dataset_id" })
 	}
 	if len(faults) > 0 {
-		return nil, invalid(faults...)
+		return nil, problem.Invalid(faults...)
 	}
 	out, faults := s.plan(ctx, view, &command, dataOf(view, in.Body))
 	if len(faults) > 0 {
-		return nil, invalid(faults...)
+		return nil, problem.Invalid(faults...)
 	}
 	if view.ClusterSettings().RedactPII {
 		out.Policies = append(out.Policies, api.PlanSetting{Field: "preprocessing.pii", Value: "redact", Reason: contract.RedactionPolicy})

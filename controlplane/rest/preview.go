@@ -10,6 +10,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/reader"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
@@ -36,7 +37,7 @@ func (s *Server) previewDataset(ctx context.Context, in *previewIn) (*one[contra
 func (s *Server) preview(ctx context.Context, dataset string, o reader.Options) (_ *contract.Preview, advice api.TaskAdvice, _ error) {
 	config, err := contract.ParseConfig(o.Config, true)
 	if err != nil {
-		return nil, advice, fault("config", "%s", err)
+		return nil, advice, problem.Field("config", "%s", err)
 	}
 	d, err := s.view(ctx).Dataset(dataset)
 	if err != nil {
@@ -46,7 +47,7 @@ func (s *Server) preview(ctx context.Context, dataset string, o reader.Options) 
 	if model.Name != "" {
 		m, err := s.view(ctx).Model(model.Name)
 		if err != nil {
-			return nil, advice, fault("config.model", "there is no model %q", model.Name)
+			return nil, advice, problem.Field("config.model", "there is no model %q", model.Name)
 		}
 		for _, f := range m.Files {
 			if slices.Contains(contract.PreviewModelFiles, f.Name) {
@@ -61,7 +62,7 @@ func (s *Server) preview(ctx context.Context, dataset string, o reader.Options) 
 	var refused *contract.Error
 	switch {
 	case errors.As(err, &refused) && (refused.Class == contract.ClassConfig || refused.Class == contract.ClassUnsupported):
-		return nil, advice, fault("config."+refused.Field, "%s", refused.Message)
+		return nil, advice, problem.Field("config."+refused.Field, "%s", refused.Message)
 	case err != nil:
 		return nil, advice, err
 	}

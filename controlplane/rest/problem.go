@@ -5,73 +5,23 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
 	"net/http"
 	"regexp"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/consensus"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/reader"
 	"github.com/tunemesh/tunemesh/controlplane/shape"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
-const problemType = "application/problem+json"
-
-// retryAfter is the Retry-After header, in seconds, of a server that is overloaded or has no
-// leader. An election takes one to two seconds.
-const retryAfter = "1"
-
-// problemError is a problem document that huma can write as an error response.
-type problemError struct {
-	api.Problem
-	wait time.Duration // until a retry, if it is longer than a moment
-}
-
-func (p *problemError) Error() string                { return p.Problem.Error() }
-func (p *problemError) GetStatus() int               { return p.Status }
-func (p *problemError) ContentType(string) string    { return problemType }
-func (p *problemError) MarshalJSON() ([]byte, error) { return json.Marshal(shape.Shorten(p.Problem)) }
-func (p *problemError) UnmarshalJSON(b []byte) error { return json.Unmarshal(b, &p.Problem) }
-func (p *problemError) GetHeaders() http.Header {
-	h := http.Header{}
-	if p.Status == http.StatusServiceUnavailable || p.Status == http.StatusTooManyRequests {
-		h.Set("Retry-After", retryAfter)
-	}
-	if p.wait > 0 {
-		h.Set("Retry-After", strconv.Itoa(int(math.Ceil(p.wait.Seconds()))))
-	}
-	return h
-}
-
-func problem(status int, kind, format string, args ...any) *problemError {
-	return &problemError{Problem: api.Problem{Type: kind, Status: status, Title: http.StatusText(status), Detail: fmt.Sprintf(format, args...)}}
-}
-
-func notFound(format string, args ...any) error {
-	return problem(http.StatusNotFound, api.ProblemNotFound, format, args...)
-}
-
-// invalid returns a 422 that lists the invalid fields of a request.
-func invalid(faults ...api.FieldError) error {
-	p := problem(http.StatusUnprocessableEntity, api.ProblemInvalid, "the request has invalid fields")
-	p.Errors = faults
-	return p
-}
-
-// fault returns a 422 for one invalid field.
-func fault(field, format string, args ...any) error {
-	return invalid(api.FieldError{Field: field, Message: fmt.Sprintf(format, args...)})
-}
-
 // asProblem converts an error of another package into a problem document.
 func (s *Server) asProblem(err error) error {
-	var done *problemError
+	var done *problem.Error
 	var domain *state.Error
 	var given *api.Problem
 	var stopped *reader.LimitError
@@ -81,52 +31,52 @@ func (s *Server) asProblem(err error) error {
 	case errors.As(err, &done):
 		return err
 	case errors.As(err, &given): // the leader's answer to a read replica
-		return &problemError{Problem: *given}
+		return &problem.Error{Problem: *given}
 	case errors.Is(err, state.ErrStaleFence):
-		return staleFence(err.Error())
+		return problem.StaleFence(err.Error())
 	case errors.As(err, &domain) && errors.Is(err, state.ErrNotFound):
-		return notFound("%s", domain.Message)
+		return problem.NotFound("%s", domain.Message)
 	case errors.As(err, &domain) && errors.Is(err, state.ErrChanged):
-		p := problem(http.StatusPreconditionFailed, api.ProblemChanged, "%s", domain.Message)
+		p := problem.New(http.StatusPreconditionFailed, api.ProblemChanged, "%s", domain.Message)
 		p.Hint = "read it again and decide anew"
 		return p
 	case errors.As(err, &domain) && errors.Is(err, state.ErrConflict):
-		return problem(http.StatusConflict, api.ProblemConflict, "%s", domain.Message)
+		return problem.Conflict("%s", domain.Message)
 	case errors.As(err, &domain) && errors.Is(err, state.ErrInvalid):
 		if domain.Field == "" {
-			return problem(http.StatusUnprocessableEntity, api.ProblemInvalid, "%s", domain.Message)
+			return problem.New(http.StatusUnprocessableEntity, api.ProblemInvalid, "%s", domain.Message)
 		}
-		return fault(domain.Field, "%s", domain.Message)
+		return problem.Field(domain.Field, "%s", domain.Message)
 	case errors.As(err, &stopped):
-		p := problem(http.StatusUnprocessableEntity, api.ProblemTooCostly, "%s", stopped)
+		p := problem.New(http.StatusUnprocessableEntity, api.ProblemTooCostly, "%s", stopped)
 		p.Hint = "if you trust the files, read them on your own machine with `tunemesh dataset preview`, or try a part of the data"
 		return p
 	case errors.Is(err, reader.ErrBusy):
-		p := problem(http.StatusTooManyRequests, api.ProblemTooMany, "%s", err)
+		p := problem.New(http.StatusTooManyRequests, api.ProblemTooMany, "%s", err)
 		p.Hint = "wait until your earlier previews and checks have ended"
 		return p
 	case errors.Is(err, consensus.ErrUnknownOutcome):
-		p := problem(http.StatusServiceUnavailable, api.ProblemNotLeader, "the server does not know whether this change took effect")
+		p := problem.New(http.StatusServiceUnavailable, api.ProblemNotLeader, "the server does not know whether this change took effect")
 		p.Outcome = "unknown"
 		p.Hint = "repeat the request with the same id"
 		return p
 	case errors.Is(err, consensus.ErrNotLeader):
-		return notLeader()
+		return problem.NotLeader()
 	case errors.Is(err, consensus.ErrProtocol):
-		p := problem(http.StatusConflict, api.ProblemConflict, "%v", err)
+		p := problem.Conflict("%v", err)
 		p.Hint = "run tunemesh cluster peers to see which servers run an older version"
 		return p
 	case errors.Is(err, consensus.ErrDiskFull):
-		p := problem(http.StatusServiceUnavailable, api.ProblemOverloaded, "the server's disk is nearly full")
+		p := problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "the server's disk is nearly full")
 		p.Hint = "free space on the disk of the control plane's data directory"
 		return p
 	case errors.Is(err, consensus.ErrOverloaded):
-		return problem(http.StatusServiceUnavailable, api.ProblemOverloaded, "the server is overloaded")
+		return problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "the server is overloaded")
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
-		return problem(http.StatusServiceUnavailable, api.ProblemOverloaded, "the server did not finish in time")
+		return problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "the server did not finish in time")
 	}
 	s.Log.Error("request failed", "err", err)
-	return problem(http.StatusInternalServerError, api.ProblemInternal, "internal error; see the server's log")
+	return problem.New(http.StatusInternalServerError, api.ProblemInternal, "internal error; see the server's log")
 }
 
 // fromDispatch converts an error of Dispatch. Errors of state and consensus pass unchanged. Any
@@ -139,25 +89,15 @@ func (s *Server) fromDispatch(err error) error {
 		return err
 	}
 	s.Log.Debug("the scheduling loop is not running", "err", err)
-	return notLeader()
-}
-
-func notLeader() *problemError {
-	return problem(http.StatusServiceUnavailable, api.ProblemNotLeader, "the cluster has no leader at the moment: try again in a few seconds")
-}
-
-func staleFence(detail string) *problemError {
-	p := problem(http.StatusGone, api.ProblemStaleFence, "%s", detail)
-	p.Hint = "this attempt is no longer current: stop its process and discard it"
-	return p
+	return problem.NotLeader()
 }
 
 // writeProblem writes a problem document outside of huma.
 func writeProblem(w http.ResponseWriter, r *http.Request, p *api.Problem) {
 	h := w.Header()
-	h.Set("Content-Type", problemType)
+	h.Set("Content-Type", problem.ContentType)
 	if (p.Status == http.StatusServiceUnavailable || p.Status == http.StatusTooManyRequests) && h.Get("Retry-After") == "" {
-		h.Set("Retry-After", retryAfter)
+		h.Set("Retry-After", problem.RetryAfter)
 	}
 	w.WriteHeader(p.Status)
 	_ = json.NewEncoder(w).Encode(shape.Shorten(*p))
@@ -165,7 +105,7 @@ func writeProblem(w http.ResponseWriter, r *http.Request, p *api.Problem) {
 
 // writeError writes any error as a problem document.
 func (s *Server) writeError(w http.ResponseWriter, r *http.Request, err error) {
-	var p *problemError
+	var p *problem.Error
 	if errors.As(s.asProblem(err), &p) {
 		writeProblem(w, r, &p.Problem)
 	}
@@ -189,7 +129,7 @@ func (s *Server) fromHuma(ctx huma.Context, _ string, v any) (any, error) {
 	if !ok {
 		return v, nil
 	}
-	p := &problemError{Problem: api.Problem{Type: api.ProblemInvalid, Title: e.Title, Status: e.Status, Detail: e.Detail}}
+	p := &problem.Error{Problem: api.Problem{Type: api.ProblemInvalid, Title: e.Title, Status: e.Status, Detail: e.Detail}}
 	if e.Status != http.StatusUnprocessableEntity {
 		p.Type = typeOf(e.Status)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -20,7 +21,7 @@ func (s *Server) profileRoutes() {
 func (s *Server) self(ctx context.Context) (api.User, error) {
 	caller := auth.Caller(ctx)
 	if caller.UserID == "" {
-		p := problem(http.StatusConflict, api.ProblemConflict, "you use an access token that belongs to no account")
+		p := problem.Conflict("you use an access token that belongs to no account")
 		p.Hint = "log in with your e-mail address: `tunemesh login --email you@example.org`"
 		return api.User{}, p
 	}
@@ -32,7 +33,7 @@ func (s *Server) self(ctx context.Context) (api.User, error) {
 func (s *Server) signedIn(ctx context.Context) (api.User, error) {
 	u, err := s.self(ctx)
 	if err == nil && s.madeWith(auth.Caller(ctx)) != "" {
-		p := problem(http.StatusForbidden, api.ProblemForbidden, "an account cannot be changed with one of its tokens")
+		p := problem.Forbidden("an account cannot be changed with one of its tokens")
 		p.Hint = "log in first: `tunemesh login`"
 		return u, p
 	}
@@ -80,7 +81,7 @@ func (s *Server) changeProfile(ctx context.Context, in *changeProfileIn) (*one[a
 	command.Name, command.KeepSession = trimmed(in.Body.Name), auth.Caller(ctx).ID
 	if in.Body.Password != nil {
 		if !slices.Contains(u.SignsInWith, api.WithPassword) {
-			return nil, problem(http.StatusConflict, api.ProblemConflict, "your account has no password: you sign in with the OpenID provider")
+			return nil, problem.Conflict("your account has no password: you sign in with the OpenID provider")
 		}
 		if _, _, err := s.checkPassword(ctx, u.Email, in.Body.CurrentPassword, in.Sender); err != nil {
 			return nil, wrongCurrent(err)
@@ -100,8 +101,8 @@ func (s *Server) changeProfile(ctx context.Context, in *changeProfileIn) (*one[a
 
 // wrongCurrent turns the status 401 into a fault of the field: the caller is signed in.
 func wrongCurrent(err error) error {
-	if p, ok := err.(*problemError); ok && p.Status == http.StatusUnauthorized {
-		return fault("current_password", "is wrong")
+	if p, ok := err.(*problem.Error); ok && p.Status == http.StatusUnauthorized {
+		return problem.Field("current_password", "is wrong")
 	}
 	return err
 }
@@ -113,7 +114,7 @@ func (s *Server) endSession(ctx context.Context, in *idIn) (*done, error) {
 	}
 	t, err := s.accounts().Token(in.ID)
 	if err != nil || t.UserID != u.ID || !isSession(t) {
-		return nil, notFound("you have no session %q", in.ID)
+		return nil, problem.NotFound("you have no session %q", in.ID)
 	}
 	_, err = s.Raft.Apply(ctx, state.RevokeToken{ID: t.ID})
 	return nil, err

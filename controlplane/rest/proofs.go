@@ -9,6 +9,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 )
 
 // Models share equal files, which are stored under their hashes. Hashes are no secret: without a
@@ -46,7 +47,7 @@ func (s *Server) verifyProofs(ctx context.Context, model api.Model, m api.ModelM
 			continue
 		}
 		if !asked || m.Proofs[f.Name] == "" {
-			p := problem(http.StatusUnprocessableEntity, api.ProblemChallenge, "another model has the file %s too: prove that you have it", f.Name)
+			p := problem.New(http.StatusUnprocessableEntity, api.ProblemChallenge, "another model has the file %s too: prove that you have it", f.Name)
 			p.Hint = "request the uploads again to get a challenge, as tunemesh model import does"
 			return p
 		}
@@ -60,7 +61,7 @@ func (s *Server) verifyProofs(ctx context.Context, model api.Model, m api.ModelM
 			return s.storeFailed("cannot read the model's files", err)
 		}
 		if !hmac.Equal([]byte(want), []byte(m.Proofs[f.Name])) {
-			return fault(fmt.Sprintf("files[%d].sha256", i), "is that of another model's file, but the proof that you have this file is wrong")
+			return problem.Field(fmt.Sprintf("files[%d].sha256", i), "is that of another model's file, but the proof that you have this file is wrong")
 		}
 		proved[f.SHA256] = true
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/auth/openid"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -48,24 +49,24 @@ func (s *Server) setProvider(ctx context.Context, in *providerIn) (*one[api.Prov
 		p.ClientSecret = old.ClientSecret
 	}
 	if u, err := url.Parse(p.Issuer); err != nil || u.Host == "" || u.Scheme != "https" && !(u.Scheme == "http" && isLoopback(u.Hostname())) {
-		return nil, fault("issuer", "is %.100q, want a URL with https", p.Issuer)
+		return nil, problem.Field("issuer", "is %.100q, want a URL with https", p.Issuer)
 	}
 	if p.ClientID == "" {
-		return nil, fault("client_id", "is required")
+		return nil, problem.Field("client_id", "is required")
 	}
 	for i, rule := range p.Rules {
 		if rule.Admin == (rule.Workspace != "") {
-			return nil, fault("rules["+strconv.Itoa(i)+"]", "needs either admin or a workspace")
+			return nil, problem.Field("rules["+strconv.Itoa(i)+"]", "needs either admin or a workspace")
 		}
 		if rule.Workspace != "" {
 			if _, err := s.accounts().Workspace(rule.Workspace); err != nil {
-				return nil, fault("rules["+strconv.Itoa(i)+"]"+".workspace", "is %.100q, which does not exist", rule.Workspace)
+				return nil, problem.Field("rules["+strconv.Itoa(i)+"]"+".workspace", "is %.100q, which does not exist", rule.Workspace)
 			}
 			p.Rules[i].Role = cmp.Or(rule.Role, api.MemberEditor)
 		}
 	}
 	if err := s.logins.provider.Check(ctx, p.Issuer); err != nil {
-		return nil, fault("issuer", "does not work: %v", err)
+		return nil, problem.Field("issuer", "does not work: %v", err)
 	}
 	if _, err := s.Raft.Apply(ctx, state.SetProvider{Provider: &p}); err != nil {
 		return nil, err
@@ -88,7 +89,7 @@ func (s *Server) startProvider(ctx context.Context, in *startProviderIn) (*one[a
 		return nil, err
 	}
 	if in.Origin == "" {
-		return nil, fault("Origin", "is required: this is for browsers")
+		return nil, problem.Field("Origin", "is required: this is for browsers")
 	}
 	out, err := s.logins.provider.Start(ctx, p, in.Origin+signInPage)
 	return &one[api.ProviderStart]{out}, s.fromProvider(err)
@@ -100,10 +101,10 @@ func (s *Server) fromProvider(err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, openid.ErrRefused):
-		return problem(http.StatusForbidden, api.ProblemForbidden, "%v", err)
+		return problem.Forbidden("%v", err)
 	}
 	s.Log.Warn("the OpenID provider does not work", "err", err)
-	p := problem(http.StatusServiceUnavailable, api.ProblemOverloaded, "the OpenID provider does not work: %v", err)
+	p := problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "the OpenID provider does not work: %v", err)
 	p.Hint = "try again, or sign in with a password"
 	return p
 }
@@ -145,10 +146,10 @@ func (s *Server) accountOf(ctx context.Context, person openid.Person) (api.User,
 		return s.regrant(ctx, user, granted)
 	}
 	if !granted.any {
-		return user, problem(http.StatusForbidden, api.ProblemForbidden, "%s, you have no access to this mesh yet: ask one of its admins for an invitation", cmp.Or(person.Name, person.Email, "sorry"))
+		return user, problem.Forbidden("%s, you have no access to this mesh yet: ask one of its admins for an invitation", cmp.Or(person.Name, person.Email, "sorry"))
 	}
 	if _, _, err := s.accounts().UserByEmail(person.Email); err == nil {
-		out := problem(http.StatusConflict, api.ProblemConflict, "there is already an account with the e-mail address %s", person.Email)
+		out := problem.Conflict("there is already an account with the e-mail address %s", person.Email)
 		out.Hint = "sign in with its password, then connect it with the provider under your name at the bottom of the page"
 		return user, out
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/artifacts"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/quota"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
@@ -120,7 +121,7 @@ func (s *Server) reserveModel(ctx context.Context, workspace string, files []api
 	if view.Whole() {
 		return charge{}, nil
 	}
-	var refusal error = problem(http.StatusForbidden, api.ProblemForbidden, "you are not an editor of any workspace")
+	var refusal error = problem.Forbidden("you are not an editor of any workspace")
 	for _, w := range view.Workspaces() {
 		if w.Quota.StorageBytes == 0 {
 			return charge{w.Name, false}, nil
@@ -173,7 +174,7 @@ func (s *Server) exceeded(detail, instead string, args ...any) error {
 	if len(admins) > 0 {
 		who += " (" + strings.Join(admins, ", ") + ")"
 	}
-	p := problem(http.StatusForbidden, api.ProblemQuota, detail, args...)
+	p := problem.New(http.StatusForbidden, api.ProblemQuota, detail, args...)
 	p.Hint = instead + ", or ask " + who + " to raise the quota"
 	return p
 }

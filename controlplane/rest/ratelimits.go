@@ -9,6 +9,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 )
 
 // limitRates counts the requests of each user and refuses those above the limits in the cluster's
@@ -33,7 +34,7 @@ func (s *Server) limitRates(next http.Handler) http.Handler {
 		standing := s.quotas.Count(who, time.Now(), quotas...)
 		standing.WriteHeaders(w.Header())
 		if standing.Wait > 0 {
-			p := problem(http.StatusTooManyRequests, api.ProblemTooMany, "%s are limited to %d a minute; the next one is possible in %s", standing.Name, standing.PerMinute, seconds(standing.Wait))
+			p := problem.New(http.StatusTooManyRequests, api.ProblemTooMany, "%s are limited to %d a minute; the next one is possible in %s", standing.Name, standing.PerMinute, seconds(standing.Wait))
 			p.Hint = "an admin can change the limits with `tunemesh cluster settings --rate-limits`"
 			writeProblem(w, r, &p.Problem)
 			return

@@ -16,6 +16,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 )
 
 const (
@@ -122,7 +123,7 @@ func (s *Server) nextRequest(ctx context.Context, in *nextRequestIn) (*one[api.S
 		return nil, err
 	}
 	if a.State.Terminal() {
-		return nil, staleFence("the attempt with fence " + strconv.FormatUint(in.Fence, 10) + " is " + string(a.State))
+		return nil, problem.StaleFence("the attempt with fence " + strconv.FormatUint(in.Fence, 10) + " is " + string(a.State))
 	}
 	s.relay.mu.Lock()
 	d := s.relay.of(a.JobID)
@@ -156,7 +157,7 @@ func (s *Server) nextRequest(ctx context.Context, in *nextRequestIn) (*one[api.S
 func (s *Server) answerRequest(w http.ResponseWriter, r *http.Request) error {
 	fence, err := strconv.ParseUint(r.PathValue("fence"), 10, 64)
 	if err != nil {
-		return fault("fence", "is not a number")
+		return problem.Field("fence", "is not a number")
 	}
 	a, err := s.attempt(r.Context(), fence)
 	if err != nil {
@@ -164,7 +165,7 @@ func (s *Server) answerRequest(w http.ResponseWriter, r *http.Request) error {
 	}
 	status, err := strconv.Atoi(r.Header.Get(api.ServingStatusHeader))
 	if err != nil || status < 200 || status > 599 {
-		return fault(api.ServingStatusHeader, "is %q, want an HTTP status", r.Header.Get(api.ServingStatusHeader))
+		return problem.Field(api.ServingStatusHeader, "is %q, want an HTTP status", r.Header.Get(api.ServingStatusHeader))
 	}
 	s.relay.mu.Lock()
 	d := s.relay.of(a.JobID)
@@ -172,7 +173,7 @@ func (s *Server) answerRequest(w http.ResponseWriter, r *http.Request) error {
 	delete(d.open, r.PathValue("id"))
 	s.relay.mu.Unlock()
 	if e == nil {
-		return notFound("nobody waits for the answer %q", r.PathValue("id"))
+		return problem.NotFound("nobody waits for the answer %q", r.PathValue("id"))
 	}
 	out := answer{status: status, kind: r.Header.Get("Content-Type"), body: r.Body, done: make(chan error, 1),
 		abort: func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) }}
@@ -206,7 +207,7 @@ func (s *Server) exchange(ctx context.Context, job string, body json.RawMessage)
 	select {
 	case d.waiting <- e:
 	default:
-		return answer{}, problem(http.StatusTooManyRequests, api.ProblemOverloaded, "too many requests wait for this deployment: the limit is %d", relayWaiting)
+		return answer{}, problem.New(http.StatusTooManyRequests, api.ProblemOverloaded, "too many requests wait for this deployment: the limit is %d", relayWaiting)
 	}
 	start, limit := time.NewTimer(relayStart), time.NewTimer(relayAnswer)
 	defer start.Stop()
@@ -220,7 +221,7 @@ func (s *Server) exchange(ctx context.Context, job string, body json.RawMessage)
 				return answer{}, errNotReady
 			}
 		case <-limit.C:
-			return answer{}, problem(http.StatusGatewayTimeout, api.ProblemOverloaded, "the model did not answer in %v", relayAnswer)
+			return answer{}, problem.New(http.StatusGatewayTimeout, api.ProblemOverloaded, "the model did not answer in %v", relayAnswer)
 		case <-ctx.Done():
 			return answer{}, ctx.Err()
 		}

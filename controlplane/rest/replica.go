@@ -11,6 +11,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -79,7 +80,7 @@ type proposeIn struct{ Body api.Proposal }
 func (s *Server) propose(ctx context.Context, in *proposeIn) (*one[api.Proposed], error) {
 	command, err := state.Decode(in.Body.Entry)
 	if err != nil {
-		return nil, problem(http.StatusConflict, api.ProblemConflict, "%v", err)
+		return nil, problem.Conflict("%v", err)
 	}
 	result, err := s.Raft.Apply(ctx, command)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/internal/results"
 )
 
@@ -79,7 +80,7 @@ func (s *Server) compareJobs(ctx context.Context, in *comparisonIn) (*one[api.Co
 	var jobs []api.JobDetail
 	for i, id := range in.Jobs {
 		if slices.Contains(in.Jobs[:i], id) {
-			return nil, fault("job", "names %s twice", id)
+			return nil, problem.Field("job", "names %s twice", id)
 		}
 		j, err := view.Job(id)
 		if err != nil {

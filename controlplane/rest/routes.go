@@ -10,6 +10,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 )
 
 // Tags group the routes in the OpenAPI description.
@@ -181,12 +182,12 @@ func (s *Server) fresh(ctx context.Context, p ReadParams) error {
 		return nil
 	}
 	if s.Raft.IsLeader() { // nothing later has been acknowledged
-		return fault("index", "is %d, but the newest index is %d", p.Index, newest)
+		return problem.Field("index", "is %d, but the newest index is %d", p.Index, newest)
 	}
 	ctx, cancel := context.WithTimeout(ctx, indexWait)
 	defer cancel()
 	if err := s.Raft.WaitIndex(ctx, p.Index); err != nil {
-		return problem(http.StatusServiceUnavailable, api.ProblemOverloaded, "this server has not reached index %d yet", p.Index)
+		return problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "this server has not reached index %d yet", p.Index)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -58,7 +59,7 @@ func (s *Server) signIn(ctx context.Context, in *signInIn) (*sessionOut, error) 
 	}
 	switch {
 	case ways != 1:
-		return nil, fault("email", "and password are required, or else one of code, token and provider")
+		return nil, problem.Field("email", "and password are required, or else one of code, token and provider")
 	case in.Body.Provider != nil:
 		user, err := s.atProvider(ctx, *in.Body.Provider, in.Origin)
 		if err != nil {
@@ -90,9 +91,9 @@ func (s *Server) signInWithToken(ctx context.Context, in *signInIn) (*sessionOut
 	valid := err == nil && !caller.Expired(now) && caller.Role.Allows(api.RoleViewer) && caller.Kind == want
 	switch {
 	case !valid && byCode:
-		return nil, problem(http.StatusUnauthorized, api.ProblemUnauthorized, "this link has expired or was already used: get a new one with `tunemesh open`")
+		return nil, problem.New(http.StatusUnauthorized, api.ProblemUnauthorized, "this link has expired or was already used: get a new one with `tunemesh open`")
 	case !valid:
-		return nil, problem(http.StatusUnauthorized, api.ProblemUnauthorized, "this is not a valid token of the role viewer, user or admin")
+		return nil, problem.New(http.StatusUnauthorized, api.ProblemUnauthorized, "this is not a valid token of the role viewer, user or admin")
 	}
 	session := s.derived(caller, api.TokenSession, browserName)
 	if byCode {
@@ -150,7 +151,7 @@ type signOutOut struct {
 func (s *Server) signOut(ctx context.Context, in *signOutIn) (*signOutOut, error) {
 	caller := auth.Caller(ctx)
 	if !isSession(caller) {
-		return nil, problem(http.StatusConflict, api.ProblemConflict, "this request has an access token instead of a session: an admin can revoke it with `tunemesh token revoke`")
+		return nil, problem.Conflict("this request has an access token instead of a session: an admin can revoke it with `tunemesh token revoke`")
 	}
 	if _, err := s.Raft.Apply(ctx, state.RevokeToken{ID: caller.ID}); err != nil {
 		return nil, err
@@ -213,7 +214,7 @@ func (s *Server) fromBrowser(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get(forwardedHeader) == "" {
 			if protection.Check(r) != nil {
-				p := problem(http.StatusForbidden, api.ProblemForbidden, "the request comes from a page of another site (%s)", r.Header.Get("Origin"))
+				p := problem.Forbidden("the request comes from a page of another site (%s)", r.Header.Get("Origin"))
 				p.Hint = "if there is a proxy in front of this server, it must pass the Host header on"
 				writeProblem(w, r, &p.Problem)
 				return

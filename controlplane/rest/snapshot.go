@@ -16,6 +16,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/snapshot"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -84,7 +85,7 @@ func (s *Server) saveSnapshot(w http.ResponseWriter, r *http.Request) error {
 func (s *Server) restoreSnapshot(w http.ResponseWriter, r *http.Request) error {
 	force, _ := strconv.ParseBool(r.URL.Query().Get("force"))
 	if s.whole.At().Used() && !force {
-		p := problem(http.StatusConflict, api.ProblemConflict, "this cluster has jobs or datasets, which a restore would discard")
+		p := problem.Conflict("this cluster has jobs or datasets, which a restore would discard")
 		p.Hint = "restore into a new cluster, or use --force"
 		return p
 	}
@@ -129,5 +130,5 @@ func (s *Server) previewRestore(w http.ResponseWriter, in io.Reader) error {
 }
 
 func badSnapshot(err error) error {
-	return problem(http.StatusUnprocessableEntity, api.ProblemInvalid, "%v", err)
+	return problem.New(http.StatusUnprocessableEntity, api.ProblemInvalid, "%v", err)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/events"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 )
 
 const (
@@ -58,7 +59,7 @@ func (s *Server) streamEvents(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if reset != "" && q.ndjson {
-		p := problem(http.StatusGone, api.ProblemRenumbered, "%s", reset)
+		p := problem.New(http.StatusGone, api.ProblemRenumbered, "%s", reset)
 		p.Hint = "read from the beginning (after=0) and skip the events that you have, by fence and source_seq"
 		return p
 	}
@@ -82,7 +83,7 @@ func (s *Server) streamEvents(w http.ResponseWriter, r *http.Request) error {
 // eventsError converts an error of the event store.
 func eventsError(err error) error {
 	if errors.Is(err, events.ErrAway) || errors.Is(err, events.ErrClosed) {
-		return problem(http.StatusServiceUnavailable, api.ProblemOverloaded, "the event store does not answer: try again")
+		return problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "the event store does not answer: try again")
 	}
 	return err
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/events"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 )
 
 func eventsOperation() huma.Operation {
@@ -73,14 +74,14 @@ func parseStream(r *http.Request) (streamRequest, error) {
 	}{{"type", out.types, []string{"log", "metric", "state", "gap"}}, {"level", out.levels, []string{"info", "warn", "error"}}} {
 		for value := range f.given {
 			if !slices.Contains(f.known, value) {
-				return out, fault(f.name, "is %.100q, want one of %s", value, strings.Join(f.known, ", "))
+				return out, problem.Field(f.name, "is %.100q, want one of %s", value, strings.Join(f.known, ", "))
 			}
 		}
 	}
 	if after != "" {
 		number, generation, _ := strings.Cut(after, ".")
 		if out.after, err = strconv.ParseUint(number, 10, 64); err != nil {
-			return out, fault(field, "is %q, want the id or number of an event", after)
+			return out, problem.Field(field, "is %q, want the id or number of an event", after)
 		}
 		out.generation = generation
 	}
@@ -88,7 +89,7 @@ func parseStream(r *http.Request) (streamRequest, error) {
 	for name, value := range map[string]*bool{"follow": &out.follow, "gzip": &compress} {
 		if f := q.Get(name); f != "" {
 			if *value, err = strconv.ParseBool(f); err != nil {
-				return out, fault(name, "is %q, want true or false", f)
+				return out, problem.Field(name, "is %q, want true or false", f)
 			}
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/shape"
 )
 
@@ -43,12 +44,12 @@ func (s *Server) knownQuery(next http.Handler) http.Handler {
 			return
 		}
 		if len(r.URL.RawQuery) > maxQuery {
-			s.writeError(w, r, fault("query", "is %d bytes long, at most %d are allowed", len(r.URL.RawQuery), maxQuery))
+			s.writeError(w, r, problem.Field("query", "is %d bytes long, at most %d are allowed", len(r.URL.RawQuery), maxQuery))
 			return
 		}
 		given, err := url.ParseQuery(r.URL.RawQuery)
 		if err != nil {
-			s.writeError(w, r, fault("query", "cannot be read: %v", err))
+			s.writeError(w, r, problem.Field("query", "cannot be read: %v", err))
 			return
 		}
 		var faults []api.FieldError
@@ -58,7 +59,7 @@ func (s *Server) knownQuery(next http.Handler) http.Handler {
 			}
 		}
 		if len(faults) > 0 {
-			s.writeError(w, r, invalid(faults...))
+			s.writeError(w, r, problem.Invalid(faults...))
 			return
 		}
 		next.ServeHTTP(w, r)

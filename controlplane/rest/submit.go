@@ -18,6 +18,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 	"github.com/tunemesh/tunemesh/internal/tracing"
 )
@@ -53,7 +54,7 @@ func (s *Server) settleJob(ctx context.Context, spec *api.JobSpec) (state.View, 
 		return view, err
 	}
 	if known && home != workspace {
-		return view, fault("workspace", "is %s, but dataset %s belongs to %s: upload the file to %s too, or leave the workspace out", workspace, d.ID, home, workspace)
+		return view, problem.Field("workspace", "is %s, but dataset %s belongs to %s: upload the file to %s too, or leave the workspace out", workspace, d.ID, home, workspace)
 	}
 	spec.Workspace = state.StoredHome(workspace)
 	if spec.Name == "" {
@@ -98,10 +99,10 @@ func (s *Server) submitJob(ctx context.Context, in *submitIn) (*submitOut, error
 	}
 	command, faults := s.checkJob(view, spec)
 	if len(faults) > 0 {
-		return nil, invalid(faults...)
+		return nil, problem.Invalid(faults...)
 	}
 	if _, faults = s.plan(ctx, view, &command, api.PlanData{}); len(faults) > 0 {
-		return nil, invalid(faults...)
+		return nil, problem.Invalid(faults...)
 	}
 	if _, err := view.Job(spec.ID); err != nil { // otherwise the request is repeated
 		if err := s.checkQuota(ctx, view, state.HomeOf(spec.Workspace), slices.ContainsFunc(command.Pipeline.Stages, func(n api.StageSpec) bool { return gpusOf(n.Requires) > 0 })); err != nil {

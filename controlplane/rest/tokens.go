@@ -12,6 +12,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -49,7 +50,7 @@ type tokenOut struct {
 func (s *Server) createToken(ctx context.Context, in *tokenIn) (*tokenOut, error) {
 	r := in.Body
 	if !slices.Contains([]api.Role{api.RoleAdmin, api.RoleUser, api.RoleViewer, api.RoleMetrics, api.RoleNode, api.RoleServer}, r.Role) {
-		return nil, fault("role", "is %q, want node, server, viewer, user, metrics or admin", r.Role)
+		return nil, problem.Field("role", "is %q, want node, server, viewer, user, metrics or admin", r.Role)
 	}
 	if s.Cluster != nil && r.Role == api.RoleServer {
 		if _, err := s.Cluster.Stores(); err != nil {
@@ -61,14 +62,14 @@ func (s *Server) createToken(ctx context.Context, in *tokenIn) (*tokenOut, error
 	}
 	joins := r.Role == api.RoleNode || r.Role == api.RoleServer
 	if r.MaxUses > 0 && !joins {
-		return nil, fault("max_uses", "is only for tokens of the roles node and server")
+		return nil, problem.Field("max_uses", "is only for tokens of the roles node and server")
 	}
 	if r.Workspace != "" {
 		if r.Role != api.RoleUser && r.Role != api.RoleViewer {
-			return nil, fault("workspace", "is only for tokens of the roles user and viewer")
+			return nil, problem.Field("workspace", "is only for tokens of the roles user and viewer")
 		}
 		if _, err := s.view(ctx).Workspace(r.Workspace); err != nil {
-			return nil, fault("workspace", "is %q, which does not exist", r.Workspace)
+			return nil, problem.Field("workspace", "is %q, which does not exist", r.Workspace)
 		}
 	}
 	now := s.Clock().UTC()
@@ -93,7 +94,7 @@ func (s *Server) createToken(ctx context.Context, in *tokenIn) (*tokenOut, error
 	if r.TTL != "" && r.TTL != "never" {
 		ttl, err := time.ParseDuration(r.TTL)
 		if err != nil || ttl <= 0 {
-			return nil, fault("ttl", "is %q, want a duration such as 24h, or never", r.TTL)
+			return nil, problem.Field("ttl", "is %q, want a duration such as 24h, or never", r.TTL)
 		}
 		token.ExpiresAt = now.Add(ttl)
 	}
@@ -169,10 +170,10 @@ func (s *Server) listTokens(ctx context.Context, in *listTokensIn) (*listOut[api
 func (s *Server) revokeToken(ctx context.Context, in *idIn) (*done, error) {
 	t, err := s.accounts().Token(in.ID)
 	if err != nil || !s.tokensInReach(ctx)(t) {
-		return nil, notFound("there is no token %q", in.ID)
+		return nil, problem.NotFound("there is no token %q", in.ID)
 	}
 	if t.NodeID != "" {
-		return nil, problem(http.StatusConflict, api.ProblemConflict, "%s is the credential of node %s: reject or remove the node instead", t.ID, t.NodeID)
+		return nil, problem.Conflict("%s is the credential of node %s: reject or remove the node instead", t.ID, t.NodeID)
 	}
 	_, err = s.Raft.Apply(ctx, state.RevokeToken{ID: in.ID, KeepAdmin: true, Heir: s.madeWith(auth.Caller(ctx))})
 	return nil, err

@@ -8,6 +8,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 	"github.com/tunemesh/tunemesh/internal/results"
 )
@@ -69,7 +70,7 @@ func (s *Server) getModel(ctx context.Context, in *readName) (*one[api.Model], e
 		if m, ok := tunedModel(view, j); ok {
 			return &one[api.Model]{m}, nil
 		}
-		return nil, notFound("job %s has not tuned a model", j.ID)
+		return nil, problem.NotFound("job %s has not tuned a model", j.ID)
 	}
 	m, err := view.Model(in.Name)
 	m.Kind = api.ModelBase

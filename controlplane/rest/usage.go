@@ -11,6 +11,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -103,7 +104,7 @@ func (s *Server) nodeAttempts(ctx context.Context, in *nodeAttemptsIn) (*listOut
 	if in.Cursor != "" {
 		var err error
 		if before, err = strconv.ParseUint(in.Cursor, 10, 64); err != nil || before == 0 {
-			return nil, fault("cursor", "is %q, want the next of an earlier page", in.Cursor)
+			return nil, problem.Field("cursor", "is %q, want the next of an earlier page", in.Cursor)
 		}
 	}
 	view := s.view(ctx)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -63,7 +64,7 @@ func sameText(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), [
 func checkedEmail(text string) (string, error) {
 	text = strings.TrimSpace(text)
 	if a, err := mail.ParseAddress(text); err != nil || a.Address != text {
-		return "", fault("email", "is %.100q, want an address such as anna@example.org", text)
+		return "", problem.Field("email", "is %.100q, want an address such as anna@example.org", text)
 	}
 	return text, nil
 }
@@ -76,9 +77,9 @@ func (s *Server) hashPassword(ctx context.Context, password, email string) (stri
 	slices.Sort(different)
 	switch {
 	case len(letters) < minPassword:
-		return "", fault("password", "is too short: use %d characters or more, such as a few words", minPassword)
+		return "", problem.Field("password", "is too short: use %d characters or more, such as a few words", minPassword)
 	case len(slices.Compact(different)) < 5, strings.EqualFold(password, email), strings.EqualFold(password, local):
-		return "", fault("password", "is too easy to guess")
+		return "", problem.Field("password", "is too easy to guess")
 	}
 	ctx, cancel := context.WithTimeout(ctx, hashWait)
 	defer cancel()
@@ -195,7 +196,7 @@ func (s *Server) changeUser(ctx context.Context, in *changeUserIn) (*one[api.Use
 	}
 	if c.Password != nil {
 		if u.Email == "" {
-			return nil, fault("email", "is required with a password")
+			return nil, problem.Field("email", "is required with a password")
 		}
 		hash, err := s.hashPassword(ctx, *c.Password, u.Email)
 		if err != nil {
@@ -233,7 +234,7 @@ func (s *Server) inviteUser(ctx context.Context, in *idIn) (*one[api.Invitation]
 		return nil, err
 	}
 	if u.Disabled {
-		return nil, problem(http.StatusConflict, api.ProblemConflict, "the account of %s is disabled: enable it first", cmp.Or(u.Email, u.ID))
+		return nil, problem.Conflict("the account of %s is disabled: enable it first", cmp.Or(u.Email, u.ID))
 	}
 	out, token := s.invitation(ctx, u.ID)
 	command := s.changeOf(u)
@@ -251,7 +252,7 @@ func (s *Server) invited(code string) (api.User, string, error) {
 		u, err := s.accounts().User(t.UserID)
 		return u, t.ID, err
 	}
-	p := problem(http.StatusUnauthorized, api.ProblemUnauthorized, "this invitation has expired, was already used or was replaced")
+	p := problem.New(http.StatusUnauthorized, api.ProblemUnauthorized, "this invitation has expired, was already used or was replaced")
 	p.Hint = "ask an admin of the mesh for a new link; they get it with `tunemesh user invite`"
 	return api.User{}, "", p
 }
@@ -288,7 +289,7 @@ func (s *Server) acceptInvitation(ctx context.Context, in *acceptIn) (*sessionOu
 		}
 		command.Email = &u.Email
 	} else if in.Body.Email != "" && !strings.EqualFold(in.Body.Email, u.Email) {
-		return nil, fault("email", "cannot be changed: the invitation is for %s", u.Email)
+		return nil, problem.Field("email", "cannot be changed: the invitation is for %s", u.Email)
 	}
 	if name := strings.TrimSpace(in.Body.Name); name != "" {
 		command.Name = &name

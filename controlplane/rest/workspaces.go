@@ -10,6 +10,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -98,7 +99,7 @@ type createWorkspaceIn struct{ Body api.WorkspaceRequest }
 func (s *Server) createWorkspace(ctx context.Context, in *createWorkspaceIn) (*one[api.WorkspaceInfo], error) {
 	name := in.Body.Name
 	if !workspaceName.MatchString(name) {
-		return nil, fault("name", "is %.100q: use lower-case letters, digits and -, at most 40", name)
+		return nil, problem.Field("name", "is %.100q: use lower-case letters, digits and -, at most 40", name)
 	}
 	if _, err := s.Raft.Apply(ctx, state.PutWorkspace{Name: name, Quota: in.Body.Quota, Create: true, At: s.Clock().UTC()}); err != nil {
 		return nil, err
@@ -193,7 +194,7 @@ func (s *Server) managesMembers(ctx context.Context, workspace string) error {
 		return err
 	}
 	if !s.administers(ctx, workspace) {
-		p := problem(http.StatusForbidden, api.ProblemForbidden, "changing the members of %s requires the role admin in this workspace", workspace)
+		p := problem.Forbidden("changing the members of %s requires the role admin in this workspace", workspace)
 		p.Hint = "ask an admin of the workspace"
 		return p
 	}
