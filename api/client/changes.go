@@ -5,13 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 // ChangeQuery selects changes. Its zero value selects those of jobs, nodes, datasets and models.
@@ -46,8 +45,8 @@ func (c *Client) Changes(ctx context.Context, q ChangeQuery, fn func(api.Change)
 
 // tryChanges reads one connection to its end, and keeps the cursor in q.After.
 func (c *Client) tryChanges(ctx context.Context, path string, q *ChangeQuery, fn func(api.Change) error) (received bool, failure *tryError) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	ctx, stall := wait.ForStall(ctx, streamTimeout, errSilent)
+	defer stall.Stop()
 	query := url.Values{}
 	if len(q.Topics) > 0 {
 		names := make([]string, len(q.Topics))
@@ -67,14 +66,12 @@ func (c *Client) tryChanges(ctx context.Context, path string, q *ChangeQuery, fn
 		return false, &tryError{err: err}
 	}
 	req.Header.Set("Accept", "application/x-ndjson")
-	watchdog := time.AfterFunc(streamTimeout, cancel)
-	defer watchdog.Stop()
 	resp, failure := c.send(req)
 	if failure != nil {
 		return false, failure
 	}
 	defer resp.Body.Close()
-	lines := json.NewDecoder(aliveReader{resp.Body, func() { watchdog.Reset(streamTimeout) }})
+	lines := json.NewDecoder(stall.Reader(resp.Body, streamTimeout))
 	for {
 		var change api.Change
 		if err := lines.Decode(&change); err != nil {
@@ -92,18 +89,4 @@ func (c *Client) tryChanges(ctx context.Context, path string, q *ChangeQuery, fn
 			q.After = change.Cursor
 		}
 	}
-}
-
-// aliveReader calls alive whenever data arrive.
-type aliveReader struct {
-	r     io.Reader
-	alive func()
-}
-
-func (a aliveReader) Read(p []byte) (int, error) {
-	n, err := a.r.Read(p)
-	if n > 0 {
-		a.alive()
-	}
-	return n, err
 }

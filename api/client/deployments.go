@@ -55,7 +55,7 @@ func (c *Client) Chat(ctx context.Context, id string, r api.ChatRequest, piece f
 	}
 	defer resp.Body.Close()
 	done := false
-	err = readSSE(resp.Body, func() {}, func(_, _ string, data []byte) error {
+	err = readSSE(resp.Body, func(_, _ string, data []byte) error {
 		if strings.TrimSpace(string(data)) == "[DONE]" {
 			done = true
 			return nil

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 const (
@@ -96,8 +97,8 @@ func (c *cursor) advance(e api.Event) {
 // tryStream reads events from one connection. It returns nil if the server ended the stream
 // regularly.
 func (c *Client) tryStream(ctx context.Context, path string, at *cursor, follow bool, fn func(api.Event) error) *tryError {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	ctx, stall := wait.ForStall(ctx, streamTimeout, errSilent)
+	defer stall.Stop()
 	query := url.Values{"after": {strconv.FormatUint(at.after, 10)}}
 	if !follow {
 		query.Set("follow", "false")
@@ -108,8 +109,6 @@ func (c *Client) tryStream(ctx context.Context, path string, at *cursor, follow 
 	}
 	req.Header.Set("Accept", "text/event-stream")
 	req.Header.Set("Last-Event-ID", at.id)
-	watchdog := time.AfterFunc(streamTimeout, cancel)
-	defer watchdog.Stop()
 	resp, failure := c.send(req)
 	if failure != nil {
 		return failure
@@ -118,7 +117,7 @@ func (c *Client) tryStream(ctx context.Context, path string, at *cursor, follow 
 	if resp.StatusCode == http.StatusNoContent {
 		return nil // the job has finished, and the client has all events
 	}
-	err = readSSE(resp.Body, func() { watchdog.Reset(streamTimeout) }, func(id, kind string, data []byte) error {
+	err = readSSE(stall.Reader(resp.Body, streamTimeout), func(id, kind string, data []byte) error {
 		if id != "" {
 			at.id = id
 		}
@@ -163,23 +162,23 @@ func (c *Client) tryStream(ctx context.Context, path string, at *cursor, follow 
 	return &tryError{err: err, retry: true}
 }
 
+var errSilent = fmt.Errorf("the server has sent nothing for %v", streamTimeout)
+
 // callerError wraps an error of the caller's function, to distinguish it from errors of the
 // stream.
 type callerError struct{ err error }
 
 func (e callerError) Error() string { return e.err.Error() }
 
-// readSSE parses server-sent events (WHATWG HTML, section 9.2). It calls alive for each line,
-// including comments, and deliver for each event. If the event has no id of its own, id is
-// empty; without data, data is nil.
-func readSSE(r io.Reader, alive func(), deliver func(id, kind string, data []byte) error) error {
+// readSSE parses server-sent events (WHATWG HTML, section 9.2). It calls deliver for each event. If
+// the event has no id of its own, id is empty; without data, data is nil.
+func readSSE(r io.Reader, deliver func(id, kind string, data []byte) error) error {
 	scan := bufio.NewScanner(r)
 	scan.Buffer(make([]byte, 0, 64<<10), maxEventLine)
 	var id, kind string
 	var buf []byte
 	some, filled := false, false
 	for scan.Scan() {
-		alive()
 		line := scan.Bytes()
 		if len(line) == 0 {
 			var data []byte

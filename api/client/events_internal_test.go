@@ -14,7 +14,7 @@ func FuzzSSE(f *testing.F) {
 	f.Fuzz(func(t *testing.T, in []byte) {
 		stop := errors.New("stop")
 		n := 0
-		err := readSSE(bytes.NewReader(in), func() {}, func(id, kind string, data []byte) error {
+		err := readSSE(bytes.NewReader(in), func(id, kind string, data []byte) error {
 			if n++; n > 1000 {
 				return stop
 			}

@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 var (
@@ -79,18 +81,14 @@ func (c Client) moved(n int64) {
 
 // pause waits after failure n in a row, counted from 0. It fails only if ctx ends.
 func (c Client) pause(ctx context.Context, n int) error {
-	wait := min(200*time.Millisecond<<min(n, 10), 10*time.Second)
+	pause := min(200*time.Millisecond<<min(n, 10), 10*time.Second)
 	if c.Backoff != nil {
-		wait = c.Backoff(n)
+		pause = c.Backoff(n)
 	}
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
+	if wait.Sleep(ctx, pause) != nil {
 		return context.Cause(ctx)
-	case <-timer.C:
-		return nil
 	}
+	return nil
 }
 
 // StatusError is an error response of the store.
@@ -131,27 +129,6 @@ func statusError(method, link string, resp *http.Response) *StatusError {
 		answer.Code = ""
 	}
 	return &StatusError{Method: method, URL: withoutQuery(link), Code: resp.StatusCode, Reason: answer.Code}
-}
-
-// guard cancels a request that makes no progress.
-type guard struct {
-	timer *time.Timer
-	end   context.CancelCauseFunc
-}
-
-func watch(ctx context.Context, limit time.Duration) (context.Context, *guard) {
-	ctx, end := context.WithCancelCause(ctx)
-	g := &guard{end: end}
-	g.timer = time.AfterFunc(limit, func() { end(ErrStalled) })
-	return ctx, g
-}
-
-// allow restarts the timeout.
-func (g *guard) allow(limit time.Duration) { g.timer.Reset(limit) }
-
-func (g *guard) stop() {
-	g.timer.Stop()
-	g.end(nil)
 }
 
 // requestError describes a failed request without the query of its URL, which contains the

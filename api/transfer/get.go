@@ -9,7 +9,8 @@ import (
 	"hash"
 	"io"
 	"net/http"
-	"time"
+
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 // Download is the state of a download.
@@ -83,8 +84,8 @@ func (c Client) Fetch(ctx context.Context, d *Download) error {
 
 // get makes one request for the missing bytes.
 func (c Client) get(ctx context.Context, d *Download) error {
-	ctx, g := watch(ctx, responseFactor*c.stall())
-	defer g.stop()
+	ctx, stall := wait.ForStall(ctx, responseFactor*c.stall(), ErrStalled)
+	defer stall.Stop()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, d.Link, nil)
 	if err != nil {
 		return requestError(ctx, http.MethodGet, d.Link, errors.New("invalid URL"))
@@ -111,16 +112,14 @@ func (c Client) get(ctx context.Context, d *Download) error {
 	default:
 		return statusError(http.MethodGet, d.Link, resp)
 	}
-	return c.receive(ctx, g, resp.Body, skip, d)
+	return c.receive(ctx, stall.Reader(resp.Body, c.stall()), skip, d)
 }
 
 // receive writes a response body to d.To, without the first skip bytes, which d.To already has.
-func (c Client) receive(ctx context.Context, g *guard, body io.Reader, skip int64, d *Download) error {
+func (c Client) receive(ctx context.Context, body io.Reader, skip int64, d *Download) error {
 	buf := make([]byte, 256<<10)
 	for {
-		g.allow(c.stall())
 		n, err := body.Read(buf)
-		g.allow(time.Hour) // writing to the disk may take long
 		b := buf[:n]
 		if over := min(skip, int64(n)); over > 0 {
 			skip -= over

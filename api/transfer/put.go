@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 const (
@@ -72,12 +74,12 @@ func (c Client) Send(ctx context.Context, p Piece, link string, renew func(conte
 
 // put tries to upload a piece once.
 func (c Client) put(ctx context.Context, p Piece, link string) (err error) {
-	ctx, g := watch(ctx, c.stall())
-	defer g.stop()
+	ctx, stall := wait.ForStall(ctx, c.stall(), ErrStalled)
+	defer stall.Stop()
 	body := &sentBody{r: io.NewSectionReader(p.From, p.Offset, p.Size), sum: sha256.New(), size: p.Size, moved: func(n int64) {
 		c.moved(n)
-		g.allow(c.stall())
-	}, sent: func() { g.allow(responseFactor * c.stall()) }}
+		stall.Allow(c.stall())
+	}, sent: func() { stall.Allow(responseFactor * c.stall()) }}
 	defer func() {
 		if err != nil {
 			c.moved(-body.revoke())

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"aead.dev/minisign"
+
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 // home is where releases are published. Whoever publishes them elsewhere changes it here.
@@ -117,35 +119,17 @@ func create(path string, mode os.FileMode) (*os.File, error) {
 // patience is how long a server may send nothing.
 const patience = time.Minute
 
-// awake postpones a timer whenever something arrives.
-type awake struct {
-	from  io.Reader
-	timer *time.Timer
-}
-
-func (a awake) Read(p []byte) (int, error) {
-	n, err := a.from.Read(p)
-	a.timer.Reset(patience)
-	return n, err
-}
-
 func (r *Release) get(ctx context.Context, name string, to io.Writer, limit int64) error {
 	url := r.url + "/" + name
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	timer := time.AfterFunc(patience, func() {
-		cancel(fmt.Errorf("cannot download %s: the server has sent nothing for %s", url, patience))
-	})
-	defer timer.Stop()
+	stalled := fmt.Errorf("cannot download %s: the server has sent nothing for %s", url, patience)
+	ctx, stall := wait.ForStall(ctx, patience, stalled)
+	defer stall.Stop()
 	file, err := open(ctx, url)
-	if ctx.Err() != nil {
-		err = context.Cause(ctx)
-	}
 	if err != nil {
-		return err
+		return stall.Explain(err)
 	}
 	defer file.Close()
-	n, err := io.Copy(to, io.LimitReader(awake{file, timer}, limit+1))
+	n, err := io.Copy(to, io.LimitReader(stall.Reader(file, patience), limit+1))
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return context.Cause(ctx)

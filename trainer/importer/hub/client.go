@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 // DefaultEndpoint is the public hub.
@@ -24,12 +26,9 @@ type Config struct {
 	// Client makes the requests. The default waits up to 30 seconds for the header of a response,
 	// and any time for the body.
 	Client *http.Client
-	// Now, Sleep and AfterFunc replace the clock in tests.
-	Now       func() time.Time
-	Sleep     func(ctx context.Context, d time.Duration) error
-	AfterFunc func(d time.Duration, f func()) Timer
-	// Idle is the time without any data after which a request is aborted; default 60 s.
-	Idle time.Duration
+	// Now and Sleep replace the clock in tests.
+	Now   func() time.Time
+	Sleep func(ctx context.Context, d time.Duration) error
 	// Tries is the maximum number of failures in a row without any progress; default 6.
 	Tries int
 	// Waiting is called, if set, when a request has failed and is repeated after a pause.
@@ -58,20 +57,7 @@ func New(c Config) (*Client, error) {
 		c.Now = time.Now
 	}
 	if c.Sleep == nil {
-		c.Sleep = func(ctx context.Context, d time.Duration) error {
-			select {
-			case <-ctx.Done():
-				return ctx.Err()
-			case <-time.After(d):
-				return nil
-			}
-		}
-	}
-	if c.AfterFunc == nil {
-		c.AfterFunc = func(d time.Duration, f func()) Timer { return time.AfterFunc(d, f) }
-	}
-	if c.Idle == 0 {
-		c.Idle = 60 * time.Second
+		c.Sleep = wait.Sleep
 	}
 	if c.Tries == 0 {
 		c.Tries = 6
@@ -160,10 +146,10 @@ func (c *Client) list(ctx context.Context, s Source) (snapshot, error) {
 // get requests the bytes of a file from from up to, but not including, to. If to is 0, it
 // requests the rest of the file.
 func (c *Client) get(ctx context.Context, address string, from, to int64) (*http.Response, error) {
-	ctx, watch := c.watch(ctx)
+	ctx, stall := wait.ForStall(ctx, idleTime, errStalled)
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
-		watch.end()
+		stall.Stop()
 		return nil, err
 	}
 	if c.c.Token != "" {
@@ -181,18 +167,34 @@ func (c *Client) get(ctx context.Context, address string, from, to int64) (*http
 	}
 	res, err := c.c.Client.Do(req)
 	if err != nil {
-		watch.end()
-		return nil, explain(watch.cause(err))
+		stall.Stop()
+		return nil, explain(stall.Explain(err))
 	}
-	res.Body = &watchedBody{res.Body, watch}
+	res.Body = &watchedBody{stall.Reader(res.Body, idleTime), res.Body, stall}
 	return res, nil
+}
+
+// idleTime is the time without any data after which a request is aborted.
+const idleTime = time.Minute
+
+var errStalled = fmt.Errorf("the hub has sent nothing for %v", idleTime)
+
+type watchedBody struct {
+	io.Reader
+	body  io.Closer
+	stall *wait.Stall
+}
+
+func (b *watchedBody) Close() error {
+	defer b.stall.Stop()
+	return b.body.Close()
 }
 
 // head requests the headers of a file. It does not follow redirects, because only the hub's own
 // headers have the checksum.
 func (c *Client) head(ctx context.Context, address string) (*http.Response, error) {
-	ctx, watch := c.watch(ctx)
-	defer watch.end()
+	ctx, stall := wait.ForStall(ctx, idleTime, errStalled)
+	defer stall.Stop()
 	req, err := http.NewRequestWithContext(ctx, http.MethodHead, address, nil)
 	if err != nil {
 		return nil, err
@@ -205,7 +207,7 @@ func (c *Client) head(ctx context.Context, address string) (*http.Response, erro
 	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	res, err := client.Do(req)
 	if err != nil {
-		return nil, explain(watch.cause(err))
+		return nil, explain(stall.Explain(err))
 	}
 	return res, res.Body.Close()
 }
