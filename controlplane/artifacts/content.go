@@ -2,12 +2,10 @@ package artifacts
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
-	"io"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/internal/filehash"
 )
 
 // ContentError is returned when the hash of an object's content differs from the announced one.
@@ -26,24 +24,19 @@ func (s *Store) VerifyContent(ctx context.Context, list []api.Artifact) error {
 	if err := s.Verify(ctx, list); err != nil {
 		return err
 	}
-	buf := make([]byte, 1<<20)
 	for _, a := range list {
 		r, err := s.Get(ctx, a.Bucket, a.Key)
 		if err != nil {
 			return err
 		}
-		sum := sha256.New()
-		_, err = io.CopyBuffer(sum, onlyReader{r}, buf)
+		got, _, err := filehash.Read(ctx, r)
 		_ = r.Close() // all is read
 		if err != nil {
 			return fmt.Errorf("artifacts: read %s/%s: %w", a.Bucket, a.Key, err)
 		}
-		if got := hex.EncodeToString(sum.Sum(nil)); got != a.SHA256 {
+		if got != a.SHA256 {
 			return &ContentError{Artifact: a, Got: got}
 		}
 	}
 	return nil
 }
-
-// onlyReader hides the reader's other methods, so that io.CopyBuffer uses the buffer.
-type onlyReader struct{ io.Reader }

@@ -195,10 +195,8 @@ func (c *Cache) isComplete(it Item) bool {
 	if info.Size() == it.Size && info.ModTime().Equal(sealed) {
 		return true
 	}
-	if info.Size() == it.Size { // first, because a stage may have made it huge
-		if sum, err := hashFile(path); err == nil && sum == it.SHA256 {
-			return os.Chtimes(path, sealed, sealed) == nil
-		}
+	if info.Size() == it.Size && hasSum(path, it.SHA256) { // the size first, because a stage may have made it huge
+		return os.Chtimes(path, sealed, sealed) == nil
 	}
 	_ = os.Remove(path)
 	return false

@@ -3,7 +3,6 @@ package cache
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api/transfer"
 	"github.com/tunemesh/tunemesh/internal/atomicfile"
+	"github.com/tunemesh/tunemesh/internal/filehash"
 	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
@@ -75,15 +75,13 @@ func (c *Cache) seal(f *os.File, it Item) error {
 	return nil
 }
 
-func hashFile(path string) (string, error) {
+// hasSum reports whether a file that a stage may have replaced has a SHA-256.
+func hasSum(path, want string) bool {
 	f, err := stagefile.Open(path)
 	if err != nil {
-		return "", err
+		return false
 	}
 	defer f.Close()
-	h := sha256.New()
-	if _, err := io.Copy(h, f); err != nil {
-		return "", err
-	}
-	return hex.EncodeToString(h.Sum(nil)), nil
+	sum, _, err := filehash.Read(context.Background(), f) // an interrupted check would discard a good file
+	return err == nil && sum == want
 }

@@ -16,6 +16,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/tunemesh/tunemesh/internal/filehash"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher/remote"
 	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
@@ -186,12 +187,11 @@ func (w *worker) sendTree(ctx context.Context, part, dir, name string) error {
 
 // sendFile sends a file in pieces. The agent says what it has, also after either side has restarted.
 func (w *worker) sendFile(ctx context.Context, part, name string, f *os.File, size int64) error {
-	h := sha256.New()
-	size, err := stagefile.Read(ctx, h, f, size)
+	sum, size, err := filehash.Read(ctx, io.NewSectionReader(f, 0, size))
 	if err != nil {
 		return err
 	}
-	query := url.Values{"part": {part}, "name": {name}, "size": {strconv.FormatInt(size, 10)}, "sha256": {hex.EncodeToString(h.Sum(nil))}}
+	query := url.Values{"part": {part}, "name": {name}, "size": {strconv.FormatInt(size, 10)}, "sha256": {sum}}
 	buf := make([]byte, min(size, remote.PieceSize))
 	for at, resends := int64(0), 0; ; {
 		n, err := f.ReadAt(buf[:min(size-at, int64(len(buf)))], at)

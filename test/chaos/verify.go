@@ -6,10 +6,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -17,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/internal/filehash"
 	"github.com/tunemesh/tunemesh/test/invariant"
 )
 
@@ -216,9 +214,7 @@ func (w *workload) fetch(ctx context.Context, a api.Artifact) error {
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("the object store answers %s", resp.Status)
 	}
-	sum := sha256.New()
-	n, err := io.Copy(sum, resp.Body)
-	if got := hex.EncodeToString(sum.Sum(nil)); err != nil || got != a.SHA256 || n != a.Size {
+	if got, n, err := filehash.Read(ctx, resp.Body); err != nil || got != a.SHA256 || n != a.Size {
 		return fmt.Errorf("%d bytes with SHA-256 %s, the manifest says %d and %s (%v)", n, got, a.Size, a.SHA256, err)
 	}
 	return nil

@@ -82,6 +82,7 @@ var mayImport = map[string][]string{
 	"internal/atomicfile":    {},
 	"internal/connlimit":     {},
 	"internal/failpoint":     {},
+	"internal/filehash":      {},
 	"internal/human":         {},
 	"internal/mesh":          {"internal/connlimit"},
 	"internal/release":       {},
@@ -106,7 +107,7 @@ var mayImport = map[string][]string{
 }
 
 // helpers may be imported by every package.
-var helpers = []string{"internal/atomicfile", "internal/failpoint", "internal/human", "internal/wait"}
+var helpers = []string{"internal/atomicfile", "internal/failpoint", "internal/filehash", "internal/human", "internal/wait"}
 
 // folderOf returns the folder in mayImport that a package belongs to, or "".
 func folderOf(path string) string {

@@ -2,17 +2,15 @@ package importer
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"math"
 	"os"
 	"path/filepath"
-	"slices"
 
+	"github.com/tunemesh/tunemesh/internal/filehash"
 	"github.com/tunemesh/tunemesh/trainer/lm/weights"
 )
 
@@ -143,43 +141,11 @@ func hashFiles(ctx context.Context, dir string) ([]File, error) {
 	}
 	var out []File
 	for _, e := range entries {
-		f, err := hashFile(ctx, filepath.Join(dir, e.Name()))
+		sum, size, err := filehash.Of(ctx, filepath.Join(dir, e.Name()))
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, f)
+		out = append(out, File{Name: e.Name(), Size: size, SHA256: sum})
 	}
-	slices.SortFunc(out, func(a, b File) int {
-		if a.Name < b.Name {
-			return -1
-		}
-		return 1
-	})
 	return out, nil
-}
-
-func hashFile(ctx context.Context, path string) (File, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return File{}, err
-	}
-	defer f.Close()
-	sum := sha256.New()
-	out := File{Name: filepath.Base(path)}
-	buf := make([]byte, 1<<20)
-	for {
-		if err := ctx.Err(); err != nil {
-			return out, err
-		}
-		n, err := f.Read(buf)
-		sum.Write(buf[:n])
-		out.Size += int64(n)
-		if err == io.EOF {
-			out.SHA256 = hex.EncodeToString(sum.Sum(nil))
-			return out, nil
-		}
-		if err != nil {
-			return out, err
-		}
-	}
 }

@@ -2,8 +2,6 @@ package remote
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"io"
 	"io/fs"
@@ -19,6 +17,7 @@ import (
 	"github.com/shirou/gopsutil/v4/disk"
 
 	"github.com/tunemesh/tunemesh/internal/atomicfile"
+	"github.com/tunemesh/tunemesh/internal/filehash"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
 )
 
@@ -49,7 +48,7 @@ func (t *task) list(ctx context.Context) ([]File, error) {
 			}
 			sum := part.SHA256[name]
 			if sum == "" {
-				if sum, err = hashFile(ctx, path); err != nil {
+				if sum, _, err = filehash.Of(ctx, path); err != nil {
 					return err
 				}
 			}
@@ -61,21 +60,6 @@ func (t *task) list(ctx context.Context) ([]File, error) {
 		}
 	}
 	return files, nil
-}
-
-func hashFile(ctx context.Context, path string) (string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	stop := context.AfterFunc(ctx, func() { _ = f.Close() })
-	defer stop()
-	h := sha256.New()
-	if _, err := io.Copy(h, f); err != nil {
-		return "", err
-	}
-	return hex.EncodeToString(h.Sum(nil)), nil
 }
 
 // path returns where a file of a part lies. Workers may only name files within the parts.
@@ -154,7 +138,7 @@ func (l *Launcher) receiveFile(_ http.ResponseWriter, r *http.Request, t *task) 
 	if err != nil || have.Bytes < size {
 		return have, err
 	}
-	if got, err := hashFile(r.Context(), piece); err != nil || got != sum || have.Bytes != size {
+	if got, _, err := filehash.Of(r.Context(), piece); err != nil || got != sum || have.Bytes != size {
 		return Have{}, errors.Join(err, os.Remove(piece)) // the worker starts again
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {

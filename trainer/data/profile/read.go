@@ -3,8 +3,6 @@ package profile
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"hash/maphash"
@@ -12,8 +10,10 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"sync"
 
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/filehash"
 	"github.com/tunemesh/tunemesh/trainer/data/table"
 )
 
@@ -33,14 +33,16 @@ func Read(ctx context.Context, source contract.File, c contract.Config, progress
 	if err != nil {
 		return Profile{}, fmt.Errorf("open dataset: %w", err)
 	}
-	hash := make(chan hashed, 1)
-	go func() { hash <- hashFile(ctx, source.Path) }()
+	var hashing sync.WaitGroup
+	var sum string
+	var hashErr error
+	hashing.Go(func() { sum, _, hashErr = filehash.Of(ctx, source.Path) })
 	p, err := scan(ctx, f, nameOf(source), c, progress)
-	sum := <-hash
-	if err != nil || sum.err != nil {
-		return p, errors.Join(err, sum.err)
+	hashing.Wait()
+	if err != nil || hashErr != nil {
+		return p, errors.Join(err, hashErr)
 	}
-	p.Bytes, p.SHA256 = info.Size(), sum.hex
+	p.Bytes, p.SHA256 = info.Size(), sum
 	if source.SHA256 != "" && source.SHA256 != p.SHA256 {
 		return p, &contract.Error{Class: contract.ClassTransient, Code: "CHANGED_INPUT", File: nameOf(source), Message: fmt.Sprintf("the file has SHA-256 %s, but the uploaded file has %s", p.SHA256, source.SHA256), Hint: "the copy on this node is damaged; the next attempt downloads it again"}
 	}
@@ -177,36 +179,4 @@ func readRows(ctx context.Context, f io.ReadSeeker, o table.Options, progress fu
 	}
 	p.converted()
 	return p, p.refuseTitle(len(stats))
-}
-
-type hashed struct {
-	hex string
-	err error
-}
-
-// hashFile computes a file's SHA-256.
-func hashFile(ctx context.Context, path string) hashed {
-	f, err := os.Open(path)
-	if err != nil {
-		return hashed{err: fmt.Errorf("open dataset: %w", err)}
-	}
-	defer f.Close()
-	sum := sha256.New()
-	if _, err := io.Copy(sum, stoppable{ctx, f}); err != nil {
-		return hashed{err: err}
-	}
-	return hashed{hex: hex.EncodeToString(sum.Sum(nil))}
-}
-
-// stoppable is a reader that fails once its context has ended.
-type stoppable struct {
-	ctx context.Context
-	r   io.Reader
-}
-
-func (s stoppable) Read(p []byte) (int, error) {
-	if err := s.ctx.Err(); err != nil {
-		return 0, err
-	}
-	return s.r.Read(p)
 }

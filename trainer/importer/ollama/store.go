@@ -2,8 +2,6 @@ package ollama
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +11,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"github.com/tunemesh/tunemesh/internal/filehash"
 )
 
 // Model is a model in the store.
@@ -128,36 +128,15 @@ func (m *Model) add(ctx context.Context, dir string, l layer) error {
 
 // verify checks the size and hash of the model's file.
 func verify(ctx context.Context, path, want string, size int64) error {
-	f, err := os.Open(path)
-	if err != nil {
-		if errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("the model's file %s is missing; fetch it again with ollama pull", path)
-		}
+	switch sum, n, err := filehash.Of(ctx, path); {
+	case errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("the model's file %s is missing; fetch it again with ollama pull", path)
+	case err != nil:
 		return fmt.Errorf("the model's file: %w", err)
-	}
-	defer f.Close()
-	sum := sha256.New()
-	n, err := io.Copy(sum, &reader{ctx, f})
-	if err != nil {
-		return err
-	}
-	if n != size || hex.EncodeToString(sum.Sum(nil)) != want {
+	case n != size || sum != want:
 		return fmt.Errorf("the model's file %s is damaged; fetch it again with ollama pull", path)
 	}
 	return nil
-}
-
-// reader reads a file until its context ends.
-type reader struct {
-	ctx context.Context
-	f   *os.File
-}
-
-func (r *reader) Read(p []byte) (int, error) {
-	if err := r.ctx.Err(); err != nil {
-		return 0, err
-	}
-	return r.f.Read(p)
 }
 
 func readText(path string) ([]byte, error) {

@@ -1,18 +1,16 @@
 package export
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
+	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"sort"
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/filehash"
 	"github.com/tunemesh/tunemesh/trainer/data/profile"
 	"github.com/tunemesh/tunemesh/trainer/data/sample"
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
@@ -162,13 +160,7 @@ func hashFiles(dir, root string) ([]FileCard, error) {
 		if err != nil || d.IsDir() {
 			return err
 		}
-		f, err := os.Open(path)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		h := sha256.New()
-		n, err := io.Copy(h, f)
+		sum, size, err := filehash.Of(context.Background(), path)
 		if err != nil {
 			return err
 		}
@@ -176,7 +168,7 @@ func hashFiles(dir, root string) ([]FileCard, error) {
 		if err != nil {
 			return err
 		}
-		out = append(out, FileCard{filepath.ToSlash(name), n, hex.EncodeToString(h.Sum(nil))})
+		out = append(out, FileCard{filepath.ToSlash(name), size, sum})
 		return nil
 	})
 	if err != nil {

@@ -1,12 +1,10 @@
 package training
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -16,6 +14,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/internal/atomicfile"
 	"github.com/tunemesh/tunemesh/internal/failpoint"
+	"github.com/tunemesh/tunemesh/internal/filehash"
 	"github.com/tunemesh/tunemesh/trainer/engine"
 	"github.com/tunemesh/tunemesh/trainer/lm/preference"
 	"github.com/tunemesh/tunemesh/trainer/stage/training/history"
@@ -312,18 +311,10 @@ func number(name, prefix string) (int, bool) {
 	return n, err == nil && n >= 0
 }
 
-func sumFile(path string) (fileSum, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return fileSum{}, err
-	}
-	defer f.Close()
-	h := sha256.New()
-	n, err := io.Copy(h, f)
-	if err != nil {
-		return fileSum{}, fmt.Errorf("read %s: %w", path, err)
-	}
-	return fileSum{Size: n, SHA256: hex.EncodeToString(h.Sum(nil))}, nil
+// sumFile cannot be interrupted, because a stage that is told to stop still saves a checkpoint.
+func sumFile(path string) (s fileSum, err error) {
+	s.SHA256, s.Size, err = filehash.Of(context.Background(), path)
+	return s, err
 }
 
 func syncFile(path string) error {
