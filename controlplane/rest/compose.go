@@ -9,6 +9,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/controlplane/secrets"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -87,7 +88,7 @@ func (s *Server) withInput(ctx context.Context, view state.View, letters []api.D
 	for _, l := range letters {
 		if a, err := view.Attempt(l.Fence); err == nil {
 			if input, _, err := describe(view, a); err == nil {
-				input.Config, input.Stage.Config = hideSecrets(input.Config), hideSecrets(input.Stage.Config)
+				input.Config, input.Stage.Config = secrets.Hide(input.Config), secrets.Hide(input.Stage.Config)
 				if !s.readsData(ctx, l.JobID) {
 					for stage, output := range input.PreviousOutput {
 						input.PreviousOutput[stage] = withoutData(output)

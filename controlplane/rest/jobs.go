@@ -10,6 +10,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/problem"
+	"github.com/tunemesh/tunemesh/controlplane/secrets"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -34,9 +35,9 @@ func (s *Server) detail(ctx context.Context, id string) (api.JobDetail, error) {
 		}
 	}
 	for i := range stages {
-		stages[i].Config = hideSecrets(stages[i].Config)
+		stages[i].Config = secrets.Hide(stages[i].Config)
 	}
-	return api.JobDetail{Job: withoutSecrets(job), Stages: stages}, nil
+	return api.JobDetail{Job: secrets.HideInJob(job), Stages: stages}, nil
 }
 
 type getJobIn struct {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/problem"
+	"github.com/tunemesh/tunemesh/controlplane/secrets"
 	"github.com/tunemesh/tunemesh/internal/results"
 )
 
@@ -90,7 +91,7 @@ func (s *Server) compareJobs(ctx context.Context, in *comparisonIn) (*one[api.Co
 		if err != nil {
 			return nil, err
 		}
-		jobs = append(jobs, api.JobDetail{Job: withoutSecrets(j), Stages: stages})
+		jobs = append(jobs, api.JobDetail{Job: secrets.HideInJob(j), Stages: stages})
 	}
 	return &one[api.Comparison]{results.Compare(jobs)}, nil
 }

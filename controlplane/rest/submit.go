@@ -19,6 +19,7 @@ import (
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/problem"
+	"github.com/tunemesh/tunemesh/controlplane/secrets"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 	"github.com/tunemesh/tunemesh/internal/tracing"
 )
@@ -157,9 +158,9 @@ func (s *Server) checkJob(view state.View, spec api.JobSpec) (state.CreateJob, [
 		fail("dataset_id", "unknown dataset %q: upload it first", spec.DatasetID)
 	}
 
-	faults = append(faults, hiddenFaults("config", spec.Config)...)
+	faults = append(faults, secrets.Faults("config", spec.Config)...)
 	for i, n := range pipeline.Stages {
-		faults = append(faults, hiddenFaults(fmt.Sprintf("pipeline.nodes[%d].config", i), n.Config)...)
+		faults = append(faults, secrets.Faults(fmt.Sprintf("pipeline.nodes[%d].config", i), n.Config)...)
 	}
 
 	// The job's config may contain keys for a custom stage.

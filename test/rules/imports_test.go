@@ -72,6 +72,7 @@ var mayImport = map[string][]string{
 	"controlplane/problem":   {"api", "controlplane/shape"},
 	"controlplane/reader":    {"api", "internal/assistant", "api/contract", "trainer/plan"},
 	"controlplane/rest":      {"api", "controlplane", "internal", "scheduler", "trainer/plan", "ui"},
+	"controlplane/secrets":   {"api"},
 	"controlplane/shape":     {"api"},
 	"controlplane/state":     {"api"},
 	"controlplane/trust":     {},

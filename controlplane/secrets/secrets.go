@@ -1,4 +1,6 @@
-package rest
+// Package secrets hides the passwords, keys and tokens in a job's config from those who read the job. It
+// recognizes them by the names of their settings, and knows nothing about what the settings mean.
+package secrets
 
 import (
 	"bytes"
@@ -90,7 +92,8 @@ func endOfString(text []byte, i int) int {
 	return len(text)
 }
 
-func hideSecrets(config json.RawMessage) json.RawMessage {
+// Hide returns a config without the values of its secrets.
+func Hide(config json.RawMessage) json.RawMessage {
 	return eachSecret(config, func(_ string, value []byte) []byte {
 		if string(value) == `""` {
 			return value
@@ -99,22 +102,22 @@ func hideSecrets(config json.RawMessage) json.RawMessage {
 	})
 }
 
-// withoutSecrets returns a job as people may see it.
-func withoutSecrets(j api.Job) api.Job {
-	j.Config = hideSecrets(j.Config)
+// HideInJob returns a job as people may see it.
+func HideInJob(j api.Job) api.Job {
+	j.Config = Hide(j.Config)
 	if j.Pipeline != nil {
 		p := *j.Pipeline
 		p.Stages = slices.Clone(p.Stages)
 		for i := range p.Stages {
-			p.Stages[i].Config = hideSecrets(p.Stages[i].Config)
+			p.Stages[i].Config = Hide(p.Stages[i].Config)
 		}
 		j.Pipeline = &p
 	}
 	return j
 }
 
-// hiddenFaults reports secrets that were copied from an answer of the API, where they are hidden.
-func hiddenFaults(field string, config json.RawMessage) (faults []api.FieldError) {
+// Faults reports secrets that were copied from a response of the API, where they are hidden.
+func Faults(field string, config json.RawMessage) (faults []api.FieldError) {
 	if !bytes.Contains(config, []byte(hidden)) {
 		return nil
 	}
