@@ -1,7 +1,3 @@
-// Package quota reserves a workspace's storage for uploads.
-//
-// The replicated state knows a file only once its upload is complete. Until then, and if that never
-// happens, the file takes space that only a Ledger counts. A ledger is in the memory of one server.
 package quota
 
 import (
@@ -37,6 +33,9 @@ func (e *FullError) Error() string {
 }
 
 // Ledger counts the uploads of workspaces that have a quota.
+//
+// The replicated state knows a file only once its upload is complete. Until then, and if that never
+// happens, the file takes space that only a Ledger counts. A ledger is in the memory of one server.
 type Ledger struct {
 	Room func(workspace string) Room
 	// Present reports for each file whether the object store has it.

@@ -66,9 +66,9 @@ func (s *Server) uploadDataset(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	limited, left := s.storageLeft(r.Context(), workspace)
+	limited, left := quota.Left(s.view(r.Context()), workspace)
 	if limited && r.ContentLength > left || left == 0 {
-		return s.checkStorage(r.Context(), s.view(r.Context()).In(workspace), workspace, max(r.ContentLength, 1))
+		return s.quotas.CheckStorage(s.view(r.Context()), workspace, max(r.ContentLength, 1))
 	}
 	if r.ContentLength > s.MaxDatasetBytes {
 		return s.tooLarge()
@@ -83,7 +83,7 @@ func (s *Server) uploadDataset(w http.ResponseWriter, r *http.Request) error {
 	seen := s.view(ctx).Index()
 	var file io.Reader = body
 	if limited { // other uploads may want the same room
-		reserving := s.uploads.Stream(ctx, workspace, body, r.ContentLength)
+		reserving := s.quotas.Stream(ctx, workspace, body, r.ContentLength)
 		defer reserving.Release()
 		file = reserving
 	}
@@ -93,9 +93,9 @@ func (s *Server) uploadDataset(w http.ResponseWriter, r *http.Request) error {
 	var tooLarge *http.MaxBytesError
 	switch {
 	case errors.As(err, &full):
-		return s.doesNotFit(workspace, full)
+		return s.quotas.Refusal(workspace, full)
 	case errors.As(err, &tooLarge) && limited && left < s.MaxDatasetBytes:
-		return s.checkStorage(ctx, s.view(ctx).In(workspace), workspace, left+1)
+		return s.quotas.CheckStorage(s.view(ctx), workspace, left+1)
 	case errors.As(err, &tooLarge):
 		return s.tooLarge()
 	case errors.Is(err, artifacts.ErrEmpty):

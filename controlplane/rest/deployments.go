@@ -83,7 +83,7 @@ func (s *Server) createDeployment(ctx context.Context, in *createDeploymentIn) (
 			return &deploymentOut{http.StatusOK, d}, nil
 		}
 	}
-	if err := s.checkQuota(ctx, view, workspace, false); err != nil {
+	if err := s.quotas.CheckJob(view, workspace, false); err != nil {
 		return nil, err
 	}
 	serving := contract.InferenceConfig{IdleMinutes: spec.IdleMinutes, WithBase: spec.WithBase}

@@ -201,7 +201,7 @@ func (s *Server) resumeJob(ctx context.Context, in *resumeIn) (*one[api.JobDetai
 		home := state.HomeOf(j.Workspace)
 		stages, _ := view.Stages(in.ID)
 		onGPU := slices.ContainsFunc(stages, func(st api.Stage) bool { return !st.State.Done() && gpusOf(st.Requires) > 0 })
-		if err := s.checkQuota(ctx, view.In(home), home, onGPU); err != nil {
+		if err := s.quotas.CheckJob(view, home, onGPU); err != nil {
 			return nil, err
 		}
 	}

@@ -55,7 +55,7 @@ func (s *Server) requestModelUploads(ctx context.Context, in *modelUploadsIn) (*
 		if f.Size > api.MaxPut {
 			continue // uploaded in parts
 		}
-		if reply.Files[i].URL, err = s.putLink(paid.links(ctx, f.Size), f); err != nil {
+		if reply.Files[i].URL, err = s.putLink(paid.Links(ctx, f.Size), f); err != nil {
 			return nil, err
 		}
 	}
@@ -114,7 +114,7 @@ func (s *Server) createModel(ctx context.Context, in *createModelIn) (*createMod
 		return nil, err
 	}
 	if model.Workspace == "" {
-		model.ChargedTo = paid.workspace
+		model.ChargedTo = paid.Workspace
 	}
 	if err := s.verifyModel(ctx, model); err != nil {
 		return nil, err
@@ -128,7 +128,7 @@ func (s *Server) createModel(ctx context.Context, in *createModelIn) (*createMod
 	if err != nil {
 		return nil, err
 	}
-	s.uploads.Arrived(model.Files)
+	s.quotas.Arrived(model.Files)
 	// Files shared with another model may have been deleted together with that model.
 	if err := s.verifyStored(ctx, "files", model.Files); err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/artifacts"
 	"github.com/tunemesh/tunemesh/controlplane/problem"
+	"github.com/tunemesh/tunemesh/controlplane/quota"
 )
 
 func (s *Server) multipartRoutes() {
@@ -32,7 +33,7 @@ type multipartFile struct {
 	parts    []api.UploadPart
 	// Only for the file of a base model:
 	workspace string
-	paid      charge
+	paid      quota.Charge
 }
 
 type partsStep func(context.Context, multipartFile) (api.Multipart, error)
@@ -166,7 +167,7 @@ func (s *Server) linkParts(ctx context.Context, f multipartFile) (api.Multipart,
 	}
 	for _, p := range f.parts {
 		var err error
-		p.URL, err = s.Objects.PresignPart(f.paid.links(ctx, p.Size), f.file.Bucket, f.file.Key, f.uploadID, p)
+		p.URL, err = s.Objects.PresignPart(f.paid.Links(ctx, p.Size), f.file.Bucket, f.file.Key, f.uploadID, p)
 		if errors.Is(err, artifacts.ErrNoUpload) {
 			return m, problem.Field("upload_id", "is not the ID of an upload")
 		}
@@ -212,6 +213,15 @@ func notStored(format string, args ...any) *problem.Error {
 }
 
 // storeFailed logs an error of the object store and returns a 503.
+// reserveModel reserves room for files of a base model.
+func (s *Server) reserveModel(ctx context.Context, workspace string, files []api.Artifact, parts []api.UploadPart) (quota.Charge, error) {
+	paid, err := s.quotas.ReserveModel(ctx, s.view(ctx), workspace, files, parts)
+	if errors.Is(err, quota.ErrStore) {
+		err = s.storeFailed("cannot check earlier uploads", err)
+	}
+	return paid, err
+}
+
 func (s *Server) storeFailed(what string, err error) error {
 	s.Log.Warn("object store: "+what, "err", err)
 	return problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "the object store does not answer: %s; try again", what)

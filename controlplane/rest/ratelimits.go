@@ -31,7 +31,7 @@ func (s *Server) limitRates(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
-		standing := s.quotas.Count(who, time.Now(), quotas...)
+		standing := s.rates.Count(who, time.Now(), quotas...)
 		standing.WriteHeaders(w.Header())
 		if standing.Wait > 0 {
 			p := problem.New(http.StatusTooManyRequests, api.ProblemTooMany, "%s are limited to %d a minute; the next one is possible in %s", standing.Name, standing.PerMinute, seconds(standing.Wait))

@@ -180,7 +180,7 @@ type Server struct {
 	unsent     connlimit.Unsent
 	wrong      auth.WrongTokens
 	logins     *logins
-	quotas     auth.Quotas
+	rates      auth.Quotas
 	warned     occasionally
 	shapes     shapeCache
 	ui         *ui.UI
@@ -197,7 +197,7 @@ type Server struct {
 	decompressor decompressor
 	leadership   leadershipWatch
 	seals        *seals
-	uploads      *quota.Ledger
+	quotas       *quota.Keeper
 	unapproved   sync.Map // ids of nodes without gossip keys, because they waited for approval
 	closeOnce    sync.Once
 }
@@ -213,7 +213,7 @@ func New(c Config) (*Server, error) {
 		s.Dispatch = &mirror{leader: c.Leader, store: c.Store, progress: s.running, log: s.Log}
 	}
 	s.feed = &feed{s: s}
-	s.uploads = &quota.Ledger{Room: s.roomOf, Present: s.Objects.Present, Clock: s.Clock}
+	s.quotas = quota.New(c.Store, s.Objects.Present, s.Clock)
 	s.relay.ended = func(job string) bool { j, err := s.whole.Job(job); return err != nil || j.State.Terminal() }
 	var err error
 	if s.decompressor, err = newDecompressor(maxFilesBody); err != nil {

@@ -106,7 +106,7 @@ func (s *Server) submitJob(ctx context.Context, in *submitIn) (*submitOut, error
 		return nil, problem.Invalid(faults...)
 	}
 	if _, err := view.Job(spec.ID); err != nil { // otherwise the request is repeated
-		if err := s.checkQuota(ctx, view, state.HomeOf(spec.Workspace), slices.ContainsFunc(command.Pipeline.Stages, func(n api.StageSpec) bool { return gpusOf(n.Requires) > 0 })); err != nil {
+		if err := s.quotas.CheckJob(view, state.HomeOf(spec.Workspace), slices.ContainsFunc(command.Pipeline.Stages, func(n api.StageSpec) bool { return gpusOf(n.Requires) > 0 })); err != nil {
 			return nil, err
 		}
 	}

@@ -5,14 +5,13 @@ import (
 	"context"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/problem"
-	"github.com/tunemesh/tunemesh/controlplane/state"
+	"github.com/tunemesh/tunemesh/controlplane/quota"
 )
 
 // usageRoutes registers what administrators look at: storage, the history of nodes and failures.
@@ -32,61 +31,7 @@ func (s *Server) storage(ctx context.Context, in *readIn) (*listOut[api.StorageU
 	if err := s.fresh(ctx, in.ReadParams); err != nil {
 		return nil, err
 	}
-	return listed(storageUse(s.view(ctx))), nil
-}
-
-// storageUse returns the space that the files of a view take, by kind.
-func storageUse(view state.View) []api.StorageUse {
-	kinds := []string{"datasets", "prepared_data", "base_models", "adapters", "merged_models", "gguf", "checkpoints", "artifacts"}
-	out := make([]api.StorageUse, len(kinds))
-	for i, kind := range kinds {
-		out[i].Kind = kind
-	}
-	seen := map[string]bool{} // models share files
-	add := func(kind string, a api.Artifact) {
-		if at := a.Bucket + "/" + a.Key; !seen[at] {
-			seen[at] = true
-			use := &out[slices.Index(kinds, kind)]
-			use.Files, use.Bytes = use.Files+1, use.Bytes+a.Size
-		}
-	}
-	for _, d := range view.Datasets() {
-		add("datasets", api.Artifact{Bucket: api.BucketDatasets, Key: d.Key, Size: d.Size})
-	}
-	for _, f := range view.BaseFiles() {
-		add("base_models", f)
-	}
-	view.EachStage(func(st *api.Stage) {
-		for _, a := range st.Artifacts {
-			if kind := storageKind(a); kind != "" {
-				add(kind, a)
-			}
-		}
-		for _, c := range st.Checkpoints {
-			for _, f := range c.Files {
-				add("checkpoints", f)
-			}
-		}
-	})
-	return out
-}
-
-// storageKind returns the kind of a stage's artifact, or "" if it is the dataset itself.
-func storageKind(a api.Artifact) string {
-	folder, _, _ := strings.Cut(a.Key, "/")
-	switch {
-	case a.Bucket == api.BucketDatasets && folder == "processed":
-		return "prepared_data"
-	case a.Bucket == api.BucketDatasets:
-		return ""
-	case a.Bucket == api.BucketModels && folder == "adapters":
-		return "adapters"
-	case a.Bucket == api.BucketModels && folder == "merged":
-		return "merged_models"
-	case a.Bucket == api.BucketModels && folder == "gguf":
-		return "gguf"
-	}
-	return "artifacts"
+	return listed(quota.Use(s.view(ctx))), nil
 }
 
 type nodeAttemptsIn struct {

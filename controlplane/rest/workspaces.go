@@ -11,6 +11,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/problem"
+	"github.com/tunemesh/tunemesh/controlplane/quota"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -71,7 +72,7 @@ func (s *Server) describeWorkspace(ctx context.Context, view state.View, w api.W
 	own := view.In(w.Name)
 	out := api.WorkspaceInfo{
 		Name: w.Name, Role: s.memberRole(ctx, w.Name), Members: []api.MemberInfo{}, Quota: w.Quota, Contents: own.Content(), CreatedAt: w.CreatedAt, Index: w.Index,
-		Use: api.WorkspaceUse{RunningJobs: own.RunningJobs()[w.Name], GPUHours: own.GPUTime(s.Clock()).Hours(), StorageBytes: storedBytes(own, w.Name)},
+		Use: api.WorkspaceUse{RunningJobs: own.RunningJobs()[w.Name], GPUHours: own.GPUTime(s.Clock()).Hours(), StorageBytes: quota.Stored(own, w.Name)},
 	}
 	for _, m := range w.Members {
 		if u, err := own.User(m.UserID); err == nil { // otherwise the account was deleted

@@ -68,7 +68,7 @@ var mayImport = map[string][]string{
 	"controlplane/dispatch":  {"api", "controlplane/state", "scheduler", "internal/tracing"},
 	"controlplane/events":    {"api"},
 	"controlplane/metrics":   {"api", "controlplane/state"},
-	"controlplane/quota":     {"api"},
+	"controlplane/quota":     {"api", "controlplane/artifacts", "controlplane/problem", "controlplane/state"},
 	"controlplane/problem":   {"api", "controlplane/shape"},
 	"controlplane/reader":    {"api", "internal/assistant", "api/contract", "trainer/plan"},
 	"controlplane/rest":      {"api", "controlplane", "internal", "scheduler", "trainer/plan", "ui"},

@@ -21,7 +21,6 @@ var seesWhole = map[string]string{
 	"login.go":       "accounts belong to the mesh",
 	"metrics.go":     "drops the series of jobs that ended",
 	"model_files.go": "compares the hashes of files within one workspace",
-	"quota.go":       "names the admins of the mesh, and measures the room of one workspace",
 	"ratelimits.go":  "finds the token whose requests it counts",
 	"server.go":      "creates the server",
 	"snapshot.go":    "only for admins of the mesh",
