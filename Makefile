@@ -56,7 +56,11 @@ bench: ## run benchmarks (BENCH=regexp, PKG=./..., COUNT=1); benchstat reads ben
 
 .PHONY: base-model
 base-model: ## train the bundled base model again (15 minutes on 2 cores)
-	go run ./tools/pretrain/recipe
+	go -C tools/pretrain run ./recipe
+
+.PHONY: dashboards
+dashboards: ## write the Grafana dashboards in deploy/grafana again
+	go -C tools/dashboards run .
 
 .PHONY: ui
 ui: ## build the web UI into ui/dist, which the binary embeds (needs node and npm)

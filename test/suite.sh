@@ -57,6 +57,9 @@ stores) #       the tests of the object store against a real MinIO and Garage (n
 race) #         the tests of the trainer with the race detector, which `make test` leaves out there
   run -race -timeout 15m ./trainer/...
   ;;
+tools) #        the modules in tools/: pretraining of the bundled model, the generator of dashboards
+  for module in tools/*/go.mod; do (cd "${module%/*}" && go vet ./... && run ./...); done
+  ;;
 clusters) #     stages on a real Nomad and a real Kubernetes API server; the Helm chart (needs root, and conda-forge's nomad, kubernetes-server, etcd and kubernetes-helm)
   # The output also names what was skipped, and why.
   TUNEMESH_CLUSTERS=1 run -timeout 20m -v -run "${RUN:-LaunchersConform|Nomad|SilentToo|Pods|Chart|WrongValues}" ./nodeagent ./nodeagent/launcher/kubernetes ./deploy/helm |

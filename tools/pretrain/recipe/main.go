@@ -29,8 +29,8 @@ const (
 
 func main() {
 	c := pretrain.Mini()
-	flag.StringVar(&c.Dir, "out", "trainer/bundled/tunemesh-mini", "write the model to this folder")
-	flag.StringVar(&c.Work, "work", ".cache/base-model", "keep checkpoints in this folder")
+	flag.StringVar(&c.Dir, "out", "../../trainer/bundled/tunemesh-mini", "write the model to this folder")
+	flag.StringVar(&c.Work, "work", "../../.cache/base-model", "keep checkpoints in this folder")
 	flag.IntVar(&c.Steps, "steps", c.Steps, "number of optimizer steps")
 	flag.Parse()
 	c.Log = slog.New(slog.NewTextHandler(os.Stderr, nil))

@@ -1,23 +1,24 @@
-// Command build writes the JSON files of the dashboards.
+// Command dashboards writes the Grafana dashboards in deploy/grafana/dashboards: `make dashboards`.
+// It is a module of its own, so that building and testing Tunemesh does not compile the Grafana SDK.
 package main
 
 import (
 	"fmt"
 	"os"
 	"path/filepath"
-
-	"github.com/tunemesh/tunemesh/deploy/grafana"
 )
 
+const folder = "../../deploy/grafana/dashboards"
+
 func main() {
-	if err := write("dashboards"); err != nil {
+	if err := write(folder); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
 func write(dir string) error {
-	files, err := grafana.Dashboards()
+	files, err := dashboards()
 	if err != nil {
 		return err
 	}

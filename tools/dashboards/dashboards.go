@@ -1,6 +1,6 @@
 //lint:file-ignore SA1019 Grafana 10 and 11 read only this schema; its successor needs Grafana 12
 
-package grafana
+package main
 
 import (
 	"encoding/json"
@@ -9,8 +9,8 @@ import (
 	"github.com/grafana/grafana-foundation-sdk/go/dashboard"
 )
 
-// Dashboards returns the JSON of all dashboards by file name.
-func Dashboards() (map[string][]byte, error) {
+// dashboards returns the JSON of all dashboards by file name.
+func dashboards() (map[string][]byte, error) {
 	files := map[string][]byte{}
 	for name, b := range map[string]*dashboard.DashboardBuilder{
 		"fleet": fleet(), "job": job(), "gpus": gpus(), "controlplane": controlPlane(), "queue": queue(),

@@ -1,6 +1,6 @@
 //lint:file-ignore SA1019 Grafana 10 and 11 read only this schema; its successor needs Grafana 12
 
-package grafana
+package main
 
 import (
 	"github.com/grafana/grafana-foundation-sdk/go/cog"
