@@ -85,6 +85,7 @@ var mayImport = map[string][]string{
 	"internal/failpoint":     {},
 	"internal/filehash":      {},
 	"internal/human":         {},
+	"internal/lists":         {},
 	"internal/mesh":          {"internal/connlimit"},
 	"internal/release":       {},
 	"internal/results":       {"api", "api/contract"},
@@ -102,13 +103,13 @@ var mayImport = map[string][]string{
 	"trainer/inference":      {"api/contract", "trainer/lm", "trainer/plan", "trainer/tuned"},
 	"trainer/lm":             {},
 	"trainer/plan":           {"api/contract", "trainer/lm/adapter"},
-	"trainer/stage":          {"internal/assistant", "api/contract", "trainer/data", "trainer/engine", "trainer/lm", "trainer/plan", "trainer/tuned"},
+	"trainer/stage":          {"api/contract", "trainer/data", "trainer/engine", "trainer/lm", "trainer/plan", "trainer/tuned"},
 	"trainer/tuned":          {"api/contract", "trainer/lm"},
 	"ui":                     {},
 }
 
 // helpers may be imported by every package.
-var helpers = []string{"internal/atomicfile", "internal/failpoint", "internal/filehash", "internal/human", "internal/wait"}
+var helpers = []string{"internal/atomicfile", "internal/failpoint", "internal/filehash", "internal/human", "internal/lists", "internal/wait"}
 
 // folderOf returns the folder in mayImport that a package belongs to, or "".
 func folderOf(path string) string {
@@ -136,6 +137,15 @@ func TestPackagesImportOnlyWhatTheyMay(t *testing.T) {
 			if !slices.ContainsFunc(mayImport[home], func(allowed string) bool { return within(target, allowed) }) {
 				t.Errorf("%s imports %s, which packages in %s may not", p.ImportPath, target, home)
 			}
+		}
+	}
+}
+
+// Go forbids cycles only between packages. Between folders, they hide which one builds on which.
+func TestTheTrainerDoesNotImportTheAssistant(t *testing.T) {
+	for folder, allowed := range mayImport {
+		if within(folder, "trainer") && slices.ContainsFunc(allowed, func(dir string) bool { return within("internal/assistant", dir) }) {
+			t.Errorf("mayImport lets %s import the assistant, which builds on the trainer", folder)
 		}
 	}
 }
