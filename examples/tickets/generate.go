@@ -41,9 +41,9 @@ func (g *Generator) Next() Ticket {
 	return Ticket{
 		ID:        fmt.Sprintf("T-%06d", 20000+g.n),
 		CreatedAt: g.at.Format(time.RFC3339),
-		Customer:  pick(r, firstNames) + " " + pick(r, lastNames),
+		Customer:  pick(r, words.Get("first name")) + " " + pick(r, words.Get("last name")),
 		Channel:   pick(r, []string{"email", "email", "web", "web", "chat", "phone"}),
-		Subject:   upperFirst(expand(r, pick(r, c.subjects))),
+		Subject:   upperFirst(expand(r, pick(r, c.fragments("subjects")))),
 		Body:      body(r, c),
 		Category:  c.name,
 	}
@@ -73,21 +73,21 @@ func body(r *rand.Rand, c *category) string {
 			parts = append(parts, upperFirst(expand(r, pick(r, from))))
 		}
 	}
-	add(0.45, openers)
-	add(0.12, asides)
+	add(0.45, words.Get("openers"))
+	add(0.12, words.Get("asides"))
 	if chance(r, 0.05) {
-		add(1, c.german)
+		add(1, c.fragments("german"))
 	} else {
-		add(1, c.cores)
+		add(1, c.fragments("cores"))
 	}
-	add(0.38, asides)
-	add(0.5, c.asks)
+	add(0.38, words.Get("asides"))
+	add(0.5, c.fragments("asks"))
 	if chance(r, 0.07) {
-		add(1, contacts)
+		add(1, words.Get("contacts"))
 	}
-	add(0.35, closers)
+	add(0.35, words.Get("closers"))
 	if chance(r, 0.05) {
-		parts = append(parts, pick(r, emoji))
+		parts = append(parts, pick(r, words.Get("emoji")))
 	}
 	separator := " "
 	if chance(r, 0.08) {

@@ -73,32 +73,16 @@ func slot(r *rand.Rand, name string) string {
 		return fmt.Sprintf("%d.%d.%d", 2+r.IntN(4), r.IntN(10), r.IntN(20))
 	case "time":
 		return fmt.Sprintf("%02d:%02d", r.IntN(24), r.IntN(60))
-	case "product":
-		return pick(r, products)
-	case "plan":
-		return pick(r, plans)
-	case "month":
-		return pick(r, months)
-	case "weekday":
-		return pick(r, weekdays)
-	case "city":
-		return pick(r, cities)
-	case "device":
-		return pick(r, devices)
-	case "browser":
-		return pick(r, []string{"Chrome", "Firefox", "Safari", "Edge"})
-	case "carrier":
-		return pick(r, []string{"the courier", "the carrier", "the post office", "the driver", "the delivery service"})
 	case "email":
 		return email(r)
 	case "phone":
 		return phone(r)
 	}
-	panic("tickets: unknown slot " + name)
+	return pick(r, words.Get(name))
 }
 
 func email(r *rand.Rand) string {
-	first, last := strings.ToLower(pick(r, firstNames)), strings.ToLower(pick(r, lastNames))
+	first, last := strings.ToLower(pick(r, words.Get("first name"))), strings.ToLower(pick(r, words.Get("last name")))
 	first, last = ascii(first), ascii(last)
 	return pick(r, []string{first + "." + last, first[:1] + last, first + fmt.Sprint(r.IntN(99))}) + "@" + pick(r, []string{"example.com", "example.org", "example.net", "mail.example.com"})
 }
