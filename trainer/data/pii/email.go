@@ -1,20 +1,22 @@
 package pii
 
 import (
+	_ "embed"
 	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
 	"golang.org/x/net/publicsuffix"
+
+	"github.com/tunemesh/tunemesh/internal/lists"
 )
 
-// shared lists mailboxes that belong to a role or a program instead of a person: those of RFC 2142
-// and a few other common ones. git is the user in the SSH address of a repository.
-var shared = []string{
-	"info", "marketing", "sales", "support", "abuse", "noc", "security", "postmaster", "hostmaster", "usenet", "news", "webmaster", "www", "uucp", "ftp",
-	"git", "hg", "svn", "noreply", "no-reply", "donotreply", "do-not-reply", "mailer-daemon", "service", "help", "helpdesk", "contact", "kontakt", "office", "orders",
-}
+//go:embed mailboxes.txt
+var mailboxes string
+
+// shared lists mailboxes that belong to a role or a program instead of a person.
+var shared = lists.MustParse(mailboxes).Get("shared")
 
 // emailAround finds the address around the @ at i that starts at from or later. The
 // local part is a dot-atom (RFC 5322) in which letters of European scripts are also

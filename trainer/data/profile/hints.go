@@ -1,11 +1,13 @@
 package profile
 
 import (
+	_ "embed"
 	"slices"
 	"strings"
 	"unicode"
 
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/lists"
 )
 
 // hints are common names for the column of a role. A strong name is clear; a weak one
@@ -14,34 +16,28 @@ type hints struct {
 	strong, weak []string
 }
 
-var textNames = hints{
-	strong: []string{"text", "body", "message", "content", "description", "sentence", "review", "comment", "utterance", "query", "question", "prompt", "input", "tweet", "document", "ticket", "post", "complaint"},
-	weak:   []string{"subject", "title", "summary", "note", "notes", "details", "feedback", "headline", "transcript", "abstract", "answer"},
+//go:embed columns.txt
+var columnNamesText string
+
+var columnNames = lists.MustParse(columnNamesText)
+
+func hintsFor(role string) hints {
+	return hints{columnNames.Get(role + " strong"), columnNames.Get(role + " weak")}
 }
+
+var textNames = hintsFor("text")
 
 // taskHints returns the hints for a task's input and target column.
 func taskHints(task string) (input, target hints) {
 	switch task {
-	case "qa":
-		return hints{[]string{"question", "query"}, []string{"prompt", "input", "instruction", "text"}},
-			hints{[]string{"answer", "answers", "response", "reply"}, []string{"output", "target", "completion", "label"}}
-	case "summarization":
-		return hints{[]string{"document", "article", "text", "body", "content", "dialogue", "transcript", "report"}, []string{"input", "source", "prompt", "description", "story"}},
-			hints{[]string{"summary", "highlights", "abstract", "tldr"}, []string{"headline", "title", "target", "output", "short"}}
+	case "qa", "summarization", "chat", "completion":
+		return hintsFor(task + " input"), hintsFor(task + " target")
 	case "extraction":
-		return textNames,
-			hints{[]string{"output", "target", "json", "extraction", "extracted", "entities", "fields"}, []string{"answer", "label", "labels", "result", "response"}}
-	case "chat":
-		return hints{[]string{"instruction", "prompt", "question", "user", "human", "query"}, []string{"input", "message", "text", "request"}},
-			hints{[]string{"response", "answer", "output", "completion", "assistant", "reply"}, []string{"chosen", "target", "gpt", "bot", "ideal"}}
+		return textNames, hintsFor("extraction target")
 	case Preference:
 		return hints{strong: askedNames}, hints{strong: slices.Concat(chosenNames, rejectedNames), weak: judgedNames}
-	case "completion":
-		return hints{[]string{"prompt", "prefix"}, []string{"input", "context", "question", "instruction"}},
-			hints{[]string{"completion", "text", "output", "response", "content"}, []string{"target", "answer", "body", "continuation"}}
 	}
-	return textNames,
-		hints{[]string{"label", "category", "class", "target", "intent", "sentiment", "topic"}, []string{"type", "tag", "group", "output", "department", "genre", "emotion", "answer", "y"}}
+	return textNames, hintsFor("classification target")
 }
 
 // allHints are the hints of all tasks.
@@ -55,7 +51,7 @@ var allHints = func() (all []hints) {
 
 // metadataWords are words in the names of columns that hold metadata, such as ids and
 // dates, and are neither text nor label.
-var metadataWords = []string{"id", "uuid", "guid", "key", "hash", "url", "link", "date", "time", "timestamp", "created", "updated", "at", "name", "customer", "user", "author", "email", "phone", "address", "lang", "language", "locale", "channel", "source", "country", "city", "version", "index", "row", "number", "no", "count", "split", "subset", "partition", "ip", "file", "path"}
+var metadataWords = columnNames.Get("metadata")
 
 // score returns how well a column's name fits: 1 for a strong name, 0.5 for a weak one,
 // less if only one word of the name fits, and below 0 for metadata.

@@ -28,28 +28,20 @@ func (f finder) findTask() (task, why string, err error) {
 	if label != nil && (label.json || !f.hasText(label)) {
 		label = nil
 	}
-	for _, p := range []struct {
-		task            string
-		inputs, targets []string
-	}{
-		{"qa", []string{"question", "query"}, []string{"answer", "answers", "response", "reply"}},
-		{"completion", []string{"prompt", "prefix"}, []string{"completion", "continuation"}},
-		{"summarization", []string{"document", "article", "dialogue", "transcript", "report", "text", "body", "content"}, []string{"summary", "highlights", "abstract", "tldr"}},
-		{"chat", []string{"prompt", "input", "user", "human", "question", "query"}, []string{"response", "output", "assistant", "reply", "chosen"}},
-	} {
-		in, out := f.pair(p.inputs, p.targets)
+	for _, task := range []string{"qa", "completion", "summarization", "chat"} {
+		in, out := f.pair(columnNames.Get(task+" input certain"), columnNames.Get(task+" target certain"))
 		switch {
-		case out == nil || p.task == "summarization" && label != nil:
+		case out == nil || task == "summarization" && label != nil:
 			continue
-		case p.task == "chat" && out.json:
+		case task == "chat" && out.json:
 			return "extraction", objects(out), nil
 		case looksLikeLabels(out) && label == nil && f.first("context", "passage") == nil:
 			return "classification", repeats(out), nil
 		}
-		if p.task == "qa" && f.first(systemNames...) != nil {
-			p.task = "chat"
+		if task == "qa" && f.first(systemNames...) != nil {
+			task = "chat"
 		}
-		return p.task, columnPair(in, out), nil
+		return task, columnPair(in, out), nil
 	}
 	if label != nil {
 		return "classification", repeats(label), nil
