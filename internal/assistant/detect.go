@@ -3,6 +3,7 @@ package assistant
 import (
 	"bytes"
 	"context"
+	_ "embed"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
 	"github.com/tunemesh/tunemesh/trainer/data/profile"
 )
 
@@ -78,7 +80,7 @@ func Detect(ctx context.Context, name string, data []byte) (api.TaskAdvice, erro
 			}
 		}
 	}
-	out.ConfigPatch = patch(settings)
+	out.ConfigPatch = contract.Patch(settings)
 	columns := slices.DeleteFunc([]string{found.input, found.target}, func(c string) bool { return c == "" })
 	first := api.AdviceFinding{Rule: found.rule, Message: fmt.Sprintf("the data are for %s: %s", describeTask(found.name), found.why), Confidence: out.Confidence,
 		Evidence: api.AdviceEvidence{Columns: columns}, ConfigPatch: out.ConfigPatch}
@@ -137,7 +139,7 @@ func OfPreview(p *contract.Preview) api.TaskAdvice {
 		}
 	}
 	out.Language = Language(texts)
-	out.ConfigPatch = patch(map[string]any{"task": p.Task})
+	out.ConfigPatch = contract.Patch(map[string]any{"task": p.Task})
 	columns := slices.DeleteFunc([]string{p.InputColumn, p.LabelColumn, p.ContextColumn}, func(c string) bool { return c == "" })
 	out.Findings = []api.AdviceFinding{{Rule: "columns", Message: fmt.Sprintf("the data are for %s: %s", describeTask(p.Task), p.TaskWhy), Confidence: out.Confidence, Evidence: api.AdviceEvidence{Columns: columns}, ConfigPatch: out.ConfigPatch}}
 	for _, f := range p.Faults {
@@ -153,7 +155,7 @@ func OfPreview(p *contract.Preview) api.TaskAdvice {
 			for _, one := range r.Findings {
 				if one.Code == code {
 					if len(f.Evidence.Rows) == 0 {
-						f.Message = fmt.Sprintf("%s: row %d %s", plural(int(p.Findings[code]), "row"), r.Row, one.Message)
+						f.Message = fmt.Sprintf("%s: row %d %s", human.Plural(int(p.Findings[code]), "row"), r.Row, one.Message)
 					}
 					f.Evidence.Rows = few(append(f.Evidence.Rows, r.Row))
 				}
@@ -205,36 +207,22 @@ func certainty(p profile.Profile) float64 {
 	return min(0.5+0.5*sum/n, 0.97)
 }
 
-// partNames are words in the names of columns, with the part that such a column plays. Those that a job
-// knows itself are not among them.
-var partNames = func() map[string]string {
-	out := map[string]string{}
-	for part, words := range map[string]string{
-		"question": "q frage pregunta pergunta domanda vraag pytanie вопрос 问题 質問 질문 soru",
-		"answer":   "a antwort respuesta resposta risposta réponse reponse antwoord odpowiedź odpowiedz ответ 答案 回答 답변 cevap",
-		"summary":  "zusammenfassung kurzfassung kurztext resumen resumo riassunto résumé resume samenvatting streszczenie 摘要 要約 요약 özet",
-		"label":    "category rating stars grade polarity verdict cause kategorie klasse stimmung bewertung note categoría categoria catégorie categorie etiqueta étiquette etichetta kategoria категория метка 标签 类别 ラベル 분류 kategori etikett",
-		"user":     "benutzer nutzer usuario utilisateur utente gebruiker użytkownik пользователь 用户 ユーザー",
-		"reply":    "bot assistent asistente assistente chatbot ассистент 助手",
-		"headline": "title headline subject artist album titel überschrift título titre titolo",
-	} {
-		for w := range strings.FieldsSeq(words) {
-			out[w] = part
-		}
-	}
-	return out
-}()
+//go:embed data/columns.txt
+var partNamesText string
+
+// partNames maps words in the names of columns to the part that such a column plays.
+var partNames = byEntry(partNamesText)
 
 // part returns the part that a column plays by its name, or "". Compounds such as Kundenfrage and
 // subcategory are what their last part is.
 func (c *column) part() string {
 	for w := range strings.FieldsFuncSeq(strings.ToLower(c.name), func(r rune) bool { return strings.ContainsRune(" _-./()", r) }) {
-		if p := partNames[w]; p != "" {
-			return p
+		if p := partNames[w]; p != nil {
+			return p[0]
 		}
 		for _, end := range sortedKeys(partNames) {
 			if utf8.RuneCountInString(end) >= 5 && strings.HasSuffix(w, end) {
-				return partNames[end]
+				return partNames[end][0]
 			}
 		}
 	}

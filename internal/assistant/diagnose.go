@@ -3,7 +3,6 @@ package assistant
 import (
 	"cmp"
 	"regexp"
-	"regexp/syntax"
 	"slices"
 	"strings"
 
@@ -22,77 +21,6 @@ type Settings struct {
 	LearningRate                                      float64
 	OwnRate                                           bool // the user has set the learning rate
 }
-
-// cause is a known reason for a failure, with the lines by which programs report it.
-type cause struct {
-	rule    string
-	lines   []string // regular expressions; ${1} in message is what the first group matched
-	message string
-	fix     string
-	change  func(Settings) map[string]any
-	rank    int
-}
-
-// Ranks of causes. A log often has several: the failure, what follows from it, and old warnings.
-const (
-	consequence = iota + 1 // follows from another failure, or is only a warning
-	waiting                // follows from another failure too, but comes before the end of the process
-	aftermath              // ends a program, but often follows from another failure
-	failure                // ends a program
-	exhausted              // the machine has run out of something; everything else follows
-)
-
-// matcher is a cause with its expressions compiled.
-type matcher struct {
-	cause
-	expressions []expression
-}
-
-// expression is a regular expression with a part that every match contains. Looking for that part
-// first makes the search 50 times faster.
-type expression struct {
-	*regexp.Regexp
-	part string // in lower case
-}
-
-func compile(text string) expression {
-	tree, err := syntax.Parse(text, syntax.Perl)
-	if err != nil {
-		panic(err)
-	}
-	return expression{regexp.MustCompile(`(?i)` + text), strings.ToLower(fixedPart(tree.Simplify()))}
-}
-
-// fixedPart returns the longest text that every match of an expression contains, or "".
-func fixedPart(r *syntax.Regexp) string {
-	switch r.Op {
-	case syntax.OpLiteral:
-		return string(r.Rune)
-	case syntax.OpCapture, syntax.OpPlus:
-		return fixedPart(r.Sub[0])
-	case syntax.OpConcat:
-		best := ""
-		for _, part := range r.Sub {
-			if text := fixedPart(part); len(text) > len(best) {
-				best = text
-			}
-		}
-		return best
-	}
-	return ""
-}
-
-var matchers = func() []matcher {
-	var out []matcher
-	for _, c := range slices.Concat(resourceCauses, startCauses, dataCauses, deviceCauses, workerCauses, pythonCauses, systemCauses) {
-		m := matcher{cause: c}
-		for _, line := range c.lines {
-			m.expressions = append(m.expressions, compile(line))
-		}
-		out = append(out, m)
-	}
-	return out
-}()
 
 // ownCode matches the beginning of our own errors, as they appear in logs.
 var ownCode = regexp.MustCompile(`^([A-Z][A-Z0-9]+(?:_[A-Z0-9]+)+|DIVERGED|CRASHED|TIMEOUT|VANISHED|CANCELLED|INTERRUPTED|DISCONNECTED|PANIC|TRUNCATED): (.+)`)
@@ -148,7 +76,7 @@ func Diagnose(lines []Line, e *api.StageError, s Settings) []api.AdviceFinding {
 	}
 	thrown := read(lines)
 	var all []found
-	for _, m := range matchers {
+	for _, m := range causes() {
 		if f, ok := m.find(lines, s); ok {
 			all = append(all, f)
 		}
@@ -210,7 +138,7 @@ func Diagnose(lines []Line, e *api.StageError, s Settings) []api.AdviceFinding {
 		known = false
 	}
 	switch {
-	case own.Rule == "" || vague[own.Rule] && known: // the log says more than "it crashed"
+	case own.Rule == "" || vague(own.Rule) && known: // the log says more than "it crashed"
 	case known && all[0].rank == exhausted, len(out) > 0 && own.Rule == "crashed": // a signal says more, too
 		out = append(out, own)
 	default:
@@ -220,13 +148,13 @@ func Diagnose(lines []Line, e *api.StageError, s Settings) []api.AdviceFinding {
 }
 
 // find looks for a cause in a log. Lines that prove more replace those that prove less.
-func (m matcher) find(lines []Line, s Settings) (found, bool) {
+func (m cause) find(lines []Line, s Settings) (found, bool) {
 	out := found{last: -1, rank: m.rank, kind: code}
 	for i, l := range lines {
 		if l.kind > out.kind || l.kind == code {
 			continue
 		}
-		for _, e := range m.expressions {
+		for _, e := range m.lines {
 			if !strings.Contains(l.lower, e.part) {
 				continue
 			}
@@ -242,7 +170,7 @@ func (m matcher) find(lines []Line, s Settings) (found, bool) {
 					out.finding.Confidence = 0.6
 				}
 				if m.change != nil {
-					out.finding.ConfigPatch = patch(m.change(s))
+					out.finding.ConfigPatch = contract.Patch(m.change(s))
 				}
 			}
 			out.last = i
@@ -336,30 +264,4 @@ func smallerBatch(s Settings) map[string]any {
 		return map[string]any{"training.base_precision": "int8"}
 	}
 	return map[string]any{"training.batch_size": 1, "training.gradient_accumulation": 8}
-}
-
-// highestRate is the highest automatic learning rate.
-const highestRate = 0.002
-
-// lowerRate divides the learning rate by three. If it is far off, the automatic one takes its
-// place.
-func lowerRate(s Settings) map[string]any {
-	if s.LearningRate > highestRate { // so it is the user's own
-		return map[string]any{"training.learning_rate": nil}
-	}
-	if s.LearningRate <= 0 {
-		return map[string]any{"training.learning_rate": 0.0001}
-	}
-	return map[string]any{"training.learning_rate": contract.TwoDigits(s.LearningRate / 3)}
-}
-
-func higherRate(s Settings) map[string]any {
-	if s.LearningRate <= 0 {
-		return nil
-	}
-	return map[string]any{"training.learning_rate": contract.TwoDigits(s.LearningRate * 3)}
-}
-
-func set(name string, value any) func(Settings) map[string]any {
-	return func(Settings) map[string]any { return map[string]any{name: value} }
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
+	"github.com/tunemesh/tunemesh/trainer/plan"
 )
 
 // Run is what is known of a training.
@@ -73,9 +75,9 @@ func (r Run) tooEarly(n int) api.AdviceFinding {
 	f := api.AdviceFinding{Rule: "too_early", Confidence: 0.95, Message: "there are no measurements yet"}
 	switch {
 	case n > 0 && r.Finished:
-		f.Message = fmt.Sprintf("the training has only %s, too few to judge it", plural(n, "measurement"))
+		f.Message = fmt.Sprintf("the training has only %s, too few to judge it", human.Plural(n, "measurement"))
 	case n > 0:
-		f.Message = fmt.Sprintf("the training has only %s so far, too few to judge it", plural(n, "measurement"))
+		f.Message = fmt.Sprintf("the training has only %s so far, too few to judge it", human.Plural(n, "measurement"))
 	case r.Finished:
 		f.Message = "the training has no measurements"
 	}
@@ -85,8 +87,8 @@ func (r Run) tooEarly(n int) api.AdviceFinding {
 // tooFast recognizes a learning rate that is too high: the loss is not a number, or has risen for a
 // while instead of falling.
 func (r Run) tooFast(train, eval curve) (api.AdviceFinding, bool) {
-	f := api.AdviceFinding{Rule: "learning_rate_too_high", Confidence: 0.9}
-	f.Fix, f.ConfigPatch = OnAlarm(contract.CodeDiverged, r.Settings)
+	fix, settings := plan.Remedy(contract.CodeDiverged, r.Settings.LearningRate)
+	f := api.AdviceFinding{Rule: "learning_rate_too_high", Confidence: 0.9, Fix: fix, ConfigPatch: contract.Patch(settings)}
 	for _, n := range r.Notes {
 		if n.Code == contract.CodeDiverged || n.Code == contract.CodeLossExploding {
 			f.Message = "the learning rate is too high: " + n.Message
@@ -140,7 +142,7 @@ func (r Run) tooFast(train, eval curve) (api.AdviceFinding, bool) {
 
 // stuck recognizes a loss that has not fallen.
 func (r Run) stuck(train, eval curve) (api.AdviceFinding, bool) {
-	f := api.AdviceFinding{Rule: "plateau", Fix: "raise the learning rate; if that does not help, the answers may not follow from the texts", Confidence: 0.85, ConfigPatch: patch(r.Settings.faster())}
+	f := api.AdviceFinding{Rule: "plateau", Fix: "raise the learning rate; if that does not help, the answers may not follow from the texts", Confidence: 0.85, ConfigPatch: contract.Patch(r.Settings.faster())}
 	for _, n := range r.Notes {
 		if n.Code == contract.CodeLossFlat {
 			f.Message, f.Evidence = "the training has reached a plateau: "+n.Message, api.AdviceEvidence{Events: events(n.Event), Steps: steps(n.Step)}
@@ -229,7 +231,7 @@ func (r Run) fit(train, eval curve, outcome string) api.AdviceFinding {
 				Message: fmt.Sprintf("the model has learned its rows by heart (overfitting): the validation loss was lowest (%.3f) %s and rose to %.3f", best.Value, moment(best), last.Value),
 				Fix:     "train for fewer epochs, or add more and more varied rows"}
 			if best.Epoch > 0 {
-				f.ConfigPatch = patch(map[string]any{"training.epochs": int(math.Ceil(best.Epoch)), "training.load_best": true})
+				f.ConfigPatch = contract.Patch(map[string]any{"training.epochs": int(math.Ceil(best.Epoch)), "training.load_best": true})
 			}
 			return f
 		}
@@ -268,7 +270,7 @@ func (r Run) fit(train, eval curve, outcome string) api.AdviceFinding {
 			settings = map[string]any{"training.learning_rate": nil}
 			f.Fix = "use the automatic learning rate, or train for more epochs"
 		}
-		f.ConfigPatch = patch(settings)
+		f.ConfigPatch = contract.Patch(settings)
 		return f
 	}
 	if left > unfinished {
@@ -280,7 +282,7 @@ func (r Run) fit(train, eval curve, outcome string) api.AdviceFinding {
 	for _, p := range evals {
 		if p.Value <= best.Value*1.01 && p.Epoch > 0 && p.Epoch <= last.Epoch-0.9 {
 			f.Fix = fmt.Sprintf("%s the validation loss was as good as at the end, so fewer epochs would do", moment(p))
-			f.ConfigPatch = patch(map[string]any{"training.epochs": int(math.Ceil(p.Epoch))})
+			f.ConfigPatch = contract.Patch(map[string]any{"training.epochs": int(math.Ceil(p.Epoch))})
 			break
 		}
 	}
@@ -377,5 +379,5 @@ func (s Settings) faster() map[string]any {
 	if s.OwnRate {
 		return map[string]any{"training.learning_rate": nil}
 	}
-	return higherRate(s)
+	return plan.HigherRate(s.LearningRate)
 }

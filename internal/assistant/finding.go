@@ -1,41 +1,12 @@
 package assistant
 
 import (
-	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api"
 )
-
-// patch returns settings as a document to merge into a job's config. Keys are the paths of settings,
-// such as training.rank.
-func patch(settings map[string]any) json.RawMessage {
-	if len(settings) == 0 {
-		return nil
-	}
-	root := map[string]any{}
-	for path, value := range settings {
-		at := root
-		parts := strings.Split(path, ".")
-		for _, name := range parts[:len(parts)-1] {
-			next, ok := at[name].(map[string]any)
-			if !ok {
-				next = map[string]any{}
-				at[name] = next
-			}
-			at = next
-		}
-		at[parts[len(parts)-1]] = value
-	}
-	data, err := json.Marshal(root)
-	if err != nil {
-		return nil // cannot happen: the values are numbers, words and null
-	}
-	return data
-}
 
 // Plain words findings in a few sentences: the first one, with what to do, and a word on the others.
 func Plain(findings []api.AdviceFinding) string {
@@ -64,13 +35,6 @@ func Sentence(text string) string {
 		rest += "."
 	}
 	return first + rest
-}
-
-func plural(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 // few returns at most five items of a list.

@@ -2,6 +2,7 @@ package assistant
 
 import (
 	"cmp"
+	_ "embed"
 	"encoding/json"
 	"regexp"
 	"slices"
@@ -9,13 +10,18 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/lists"
+	"github.com/tunemesh/tunemesh/trainer/plan"
 )
 
-// vague are rules for our own errors that only say that something ended. The log knows why.
-var vague = map[string]bool{
-	"crashed": true, "engine_died": true, "engine_lost": true, "engine_failed": true, "engine_start": true, "internal": true, "exit": true, "bad_exit": true,
-	"out_of_memory": true, "panic": true, "no_error": true, "unspecified": true, "bad_result": true, "start_failed": true, "launch_failed": true,
-}
+//go:embed data/codes.txt
+var codesText string
+
+// codes are lists of our own error codes.
+var codes = lists.MustParse(codesText)
+
+// vague reports whether an error code only says that something ended. The log knows why.
+func vague(code string) bool { return slices.Contains(codes.Get("vague"), strings.ToUpper(code)) }
 
 // byClass says what to do about an error whose message has no hint, by its class.
 var byClass = map[contract.Class]string{
@@ -29,51 +35,17 @@ var byClass = map[contract.Class]string{
 	contract.ClassInternal:    "this is a fault of the stage, not of your data; tunemesh job logs JOB shows what it did last",
 }
 
-const aThird = "lower the learning rate to a third"
-
-// byCode has the settings that help against some of our own errors, and advice that is better than the
-// hint of the error.
-var byCode = map[string]struct {
-	fix    string
-	change func(Settings) map[string]any
-}{
-	contract.CodeDiverged:           {aThird, lowerRate},
-	contract.CodeLossExploding:      {aThird, lowerRate},
-	"LOSS_IS_NAN":                   {aThird, lowerRate},
-	"LOSS_NOT_FINITE":               {aThird, lowerRate},
-	contract.CodeModelCollapsed:     {"the model answers the same to everything: " + aThird + ", and check that the labels are balanced", lowerRate},
-	contract.CodeLossFlat:           {"raise the learning rate, or check that the answers can be derived from the texts", higherRate},
-	contract.CodeThroughputCollapse: {"see what else runs on the node: tunemesh node load NODE", nil},
-	contract.CodeStepStalled:        {"see what else runs on the node: tunemesh node load NODE", nil},
-	"OUT_OF_MEMORY":                 {"halve training.batch_size and double training.gradient_accumulation, which gives the same result", smallerBatch},
-	"ENGINE_MISSING":                {"install it on the node with tunemesh engine install peft, or use the engine native", set("training.engine", "native")},
-	"TIMEOUT":                       {"raise timeout_seconds of the stage in the pipeline; the next attempt continues from the last checkpoint", nil},
-}
-
-// OnAlarm returns what to do about an alarm of a training, with the settings that do it.
-func OnAlarm(code string, s Settings) (fix string, change json.RawMessage) {
-	fix, settings := known(code, s)
-	return fix, patch(settings)
-}
-
-// known returns what to do about an error code, with the settings that do it.
+// known returns advice on one of our own errors that is better than its hint, with the settings that follow it.
 func known(code string, s Settings) (fix string, settings map[string]any) {
-	k := byCode[code]
-	if k.change == nil {
-		return k.fix, nil
+	switch code {
+	case "OUT_OF_MEMORY":
+		return "halve training.batch_size and double training.gradient_accumulation, which gives the same result", smallerBatch(s)
+	case "ENGINE_MISSING":
+		return "install it on the node with tunemesh engine install peft, or use the engine native", map[string]any{"training.engine": "native"}
+	case "TIMEOUT":
+		return "raise timeout_seconds of the stage in the pipeline; the next attempt continues from the last checkpoint", nil
 	}
-	settings = k.change(s)
-	if rate, ok := settings["training.learning_rate"]; ok && rate == nil {
-		return strings.Replace(k.fix, aThird, "use the automatic learning rate", 1), settings
-	}
-	return k.fix, settings
-}
-
-// onlyWarnings are codes of events that do not end a stage.
-var onlyWarnings = map[string]bool{
-	"MISSING_VALUES": true, "DUPLICATE_ROWS": true, "CONFLICTING_LABELS": true, "LABEL_VARIANTS": true, "RARE_CLASS": true, "CLASS_IMBALANCE": true, "TOO_FEW_ROWS": true, "SHORT_TEXTS": true, "LONG_TEXTS": true, "WHITESPACE": true,
-	"PII_FOUND": true, "UNUSED_DATA": true, "CONVERTED": true, "NO_HEADER": true, "UNNAMED_COLUMN": true, "UNSURE_COLUMN": true, "EMPTY_SPLIT": true, "CLASS_WITHOUT_SAMPLES": true, "RESERVATION_TOO_SMALL": true, "LINES_DROPPED": true,
-	"CHECKPOINT_SKIPPED": true, "BITS_CHANGE": true, "NO_JUDGE": true, "NOT_JUDGED": true, "LOST_IN_ROUNDING": true, "ANSWERS_CUT_OFF": true, "LOSS_SPIKE": true, "SAMPLES_TOO_LONG": true,
+	return plan.Remedy(code, s.LearningRate)
 }
 
 // lastWords separates what the agent says of a crash from the last lines of the program.
@@ -90,7 +62,7 @@ func ownFinding(lines []Line, e *api.StageError, s Settings) api.AdviceFinding {
 			} else if m := endCode.FindStringSubmatch(l.said); code == "" && m != nil {
 				code, message = m[2], m[1]
 			}
-			if code == "" || onlyWarnings[code] && e.Code == "" && !strings.Contains(l.Text, "ERROR") {
+			if code == "" || slices.Contains(codes.Get("warnings"), code) && !strings.Contains(l.Text, "ERROR") {
 				continue
 			}
 			e.Code, e.Message = code, message
@@ -104,7 +76,7 @@ func ownFinding(lines []Line, e *api.StageError, s Settings) api.AdviceFinding {
 	message, _, _ = strings.Cut(message, "; last output:")
 	better, change := known(e.Code, s)
 	f := api.AdviceFinding{Rule: strings.ToLower(e.Code), Message: message, Fix: cmp.Or(better, e.Hint, byClass[contract.Class(e.Class)]), Confidence: 0.95, Evidence: columnEvidence(e.Column)}
-	if vague[f.Rule] {
+	if vague(e.Code) {
 		f.Confidence = 0.5
 	}
 	if e.Row > 0 {
@@ -119,7 +91,7 @@ func ownFinding(lines []Line, e *api.StageError, s Settings) api.AdviceFinding {
 	if change != nil {
 		settings = change
 	}
-	f.ConfigPatch = patch(settings)
+	f.ConfigPatch = contract.Patch(settings)
 	return f
 }
 

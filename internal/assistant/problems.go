@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
 	"github.com/tunemesh/tunemesh/trainer/data/pii"
 )
 
@@ -68,9 +70,9 @@ func (s *sample) problems(t task) []api.AdviceFinding {
 		{"garbled_texts", "%s of the sample with broken characters", "save the file again, as UTF-8"},
 	} {
 		if n := len(rows[p.rule]); n > 0 {
-			f := api.AdviceFinding{Rule: p.rule, Message: "there " + areIs(n) + " " + fmt.Sprintf(p.message, plural(n, "row")), Fix: p.fix, Confidence: 0.9, Evidence: api.AdviceEvidence{Rows: few(rows[p.rule])}}
+			f := api.AdviceFinding{Rule: p.rule, Message: "there " + areIs(n) + " " + fmt.Sprintf(p.message, human.Plural(n, "row")), Fix: p.fix, Confidence: 0.9, Evidence: api.AdviceEvidence{Rows: few(rows[p.rule])}}
 			if p.rule == "pii_found" {
-				f.ConfigPatch = patch(map[string]any{"preprocessing.pii": "redact"})
+				f.ConfigPatch = contract.Patch(map[string]any{"preprocessing.pii": "redact"})
 			}
 			list = append(list, f)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // Data is what is known of the data of a training.
@@ -55,7 +56,7 @@ func Suggest(d Data, earlier []Earlier, fixed contract.Config) []api.AdviceFindi
 	case steps*contract.DefaultEpochs < enoughSteps:
 		epochs = min(int(math.Ceil(enoughSteps/steps)), contract.MostEpochs)
 		rule = "few_samples"
-		whyEpochs = fmt.Sprintf("with only %s, the model has to see each one more often", plural(int(n), "sample"))
+		whyEpochs = fmt.Sprintf("with only %s, the model has to see each one more often", human.Plural(int(n), "sample"))
 	case n > 100_000:
 		epochs, rank = 2, 32
 		rule = "many_samples"
@@ -70,7 +71,7 @@ func Suggest(d Data, earlier []Earlier, fixed contract.Config) []api.AdviceFindi
 			return
 		}
 		out = append(out, api.AdviceFinding{Rule: c.rule, Message: fmt.Sprintf("%s is %v: %s", c.setting, c.value, c.reason), Confidence: 0.8,
-			Evidence: api.AdviceEvidence{Jobs: c.jobs}, ConfigPatch: patch(map[string]any{c.setting: c.value})})
+			Evidence: api.AdviceEvidence{Jobs: c.jobs}, ConfigPatch: contract.Patch(map[string]any{c.setting: c.value})})
 	}
 	for _, e := range earlier { // the newest first
 		if e.Diverged && e.LearningRate > 0 {

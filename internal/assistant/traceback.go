@@ -127,7 +127,7 @@ var mistakes = regexp.MustCompile(`^(?:builtins\.)?(?:Name|UnboundLocal|Key|Inde
 // to fail has the cause.
 func unknown(lines []Line, all []raised) (raised, bool) {
 	all = slices.DeleteFunc(slices.Clone(all), func(r raised) bool {
-		return r.harmless || lines[r.line].kind != plain || slices.ContainsFunc(matchers, func(m matcher) bool {
+		return r.harmless || lines[r.line].kind != plain || slices.ContainsFunc(causes(), func(m cause) bool {
 			_, ok := m.find(r.words(lines), Settings{})
 			return ok
 		})

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api/contract"
-	"github.com/tunemesh/tunemesh/internal/assistant"
 	"github.com/tunemesh/tunemesh/trainer/plan"
 	"github.com/tunemesh/tunemesh/trainer/stage/training/watch"
 )
@@ -23,12 +22,12 @@ func (t *trainer) checkStep(s watch.Step, indexes []int) error {
 			Fields: map[string]any{"step": s.Number, "loss": s.Loss, "median": usual, "rows": t.rowsOf(indexes)}})
 	}
 	for _, a := range alarms {
-		fix, change := assistant.OnAlarm(a.Code, assistant.Settings{BatchSize: t.config.Training.BatchSize, GradientAccum: t.config.Training.GradientAccum, LearningRate: t.config.Training.LearningRate})
+		fix, change := plan.Remedy(a.Code, t.config.Training.LearningRate)
 		if fix != "" {
 			a.Figures["advice"] = fix
 		}
 		if len(change) > 0 {
-			a.Figures["config_patch"] = change
+			a.Figures["config_patch"] = contract.Patch(change)
 		}
 		if a.Code != watch.ThroughputCollapse {
 			a.Figures["rows"] = t.rowsOf(indexes)
