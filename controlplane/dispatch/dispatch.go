@@ -115,10 +115,15 @@ type Dispatcher struct {
 	mu sync.Mutex
 	// term is nil while this server is not the leader.
 	term *term
+	// polls has the channels that Polling returned, by node. They are not part of the term, because a
+	// poll can reach a new leader before its term has begun.
+	polls map[string]chan struct{}
 }
 
 // New returns a Dispatcher that does nothing until Run.
-func New(c Config) *Dispatcher { return &Dispatcher{config: c.withDefaults()} }
+func New(c Config) *Dispatcher {
+	return &Dispatcher{config: c.withDefaults(), polls: map[string]chan struct{}{}}
+}
 
 // Run works as the leader until ctx ends. It first waits until the state has caught up with
 // earlier leaders. It returns ctx's error after all its work has stopped. Only one Run may be

@@ -22,10 +22,16 @@ const (
 // lease is what the leader knows about a node's liveness.
 type lease struct {
 	// seen is false until the first heartbeat in this term.
-	seen              bool
-	lastSeen, expires time.Time
-	load              api.NodeLoad // from the last heartbeat
-	// silent is true once the lease has expired. The node's attempts are then marked unknown.
+	seen     bool
+	lastSeen time.Time
+	// expires is what the agent was promised. It relies on it to stop its attempts in time, so none of
+	// them runs elsewhere before then, even if the lease ends earlier.
+	expires time.Time
+	// asked is when the node was last asked whether it is alive; see Dispatcher.Suspect.
+	asked      time.Time
+	unanswered bool
+	load       api.NodeLoad // from the last heartbeat
+	// silent is true once the lease has ended. The node's attempts are then marked unknown.
 	silent bool
 	// back is true when the node has connected again and its unknown attempts must be marked
 	// running.
@@ -38,7 +44,15 @@ type lease struct {
 	waits []api.AttemptWait
 }
 
-func (l *lease) alive(now time.Time) bool { return l.seen && now.Before(l.expires) }
+func (l *lease) alive(now time.Time) bool { return l.seen && now.Before(l.ends()) }
+
+// ends returns when the lease ends unless the node is heard from.
+func (l *lease) ends() time.Time {
+	if due := l.asked.Add(answerTime); l.unanswered && due.Before(l.expires) {
+		return due
+	}
+	return l.expires
+}
 
 // beatsPerSecond limits the heartbeats of all nodes together. With more nodes, each sends them
 // less often and leases last longer (like max_heartbeats_per_second in Nomad): 10,000 nodes
@@ -90,16 +104,12 @@ func (t *term) heartbeat(nodeID string, h api.Heartbeat) api.HeartbeatReply {
 		poke(t.placePoke)
 	}
 	l.load, l.waits = h.Load, h.Waits
-	if !l.alive(now) {
-		l.back = true
-		poke(t.placePoke)
-		poke(t.leasePoke)
-	}
+	t.heard(l, now)
 	// Never shorten what an earlier reply granted.
 	if expires := now.Add(reply.LeaseTTL); !l.seen || expires.After(l.expires) {
 		l.expires = expires
 	}
-	l.seen, l.silent, l.lastSeen = true, false, now
+	l.seen, l.lastSeen = true, now
 	if l.count(attempts, h.Fences, now) {
 		poke(t.leasePoke)
 	}
@@ -181,12 +191,12 @@ func (t *term) checkLeases(now time.Time) leaseChanges {
 	view := t.store.At()
 	var v leaseChanges
 	var back []string
-	silent := map[string]time.Time{} // node -> end of its lease
+	silent := map[string]time.Time{} // node -> promised end of its lease
 	t.mu.Lock()
 	for id, l := range t.leases {
 		switch {
-		case now.Before(l.expires):
-			v.by(l.expires)
+		case now.Before(l.ends()):
+			v.by(l.ends())
 			if l.back {
 				back = append(back, id)
 			}
@@ -194,7 +204,7 @@ func (t *term) checkLeases(now time.Time) leaseChanges {
 			if !l.silent {
 				l.silent = true
 				t.config.Observer.LeaseExpired()
-				t.config.Log.Warn("node disconnected", "node", id, "last_seen", l.lastSeen)
+				t.config.Log.Warn("node disconnected", "node", id, "last_seen", l.lastSeen, "lost_by_gossip", l.unanswered)
 				poke(t.placePoke)
 			}
 			silent[id] = l.expires
@@ -229,7 +239,7 @@ func (t *term) checkLeases(now time.Time) leaseChanges {
 }
 
 // checkSilentNode marks attempts as lost whose disconnect grace has ended. The grace starts at the
-// end of the lease, by this leader's monotonic clock. UnknownAt would be the wall clock of an
+// promised end of the lease, by this leader's monotonic clock. UnknownAt would be the wall clock of an
 // earlier leader. With a new leader the grace starts again. That is safe: the agent stops the
 // attempt earlier anyway.
 func (t *term) checkSilentNode(view state.View, node string, since, now time.Time, v *leaseChanges) {
@@ -313,7 +323,7 @@ func (t *term) fillNode(n *api.Node) {
 	switch {
 	case l.alive(now):
 		n.Status = api.NodeAlive
-	case !now.Before(l.expires):
+	case !now.Before(l.ends()):
 		n.Status = api.NodeDisconnected
 	}
 }

@@ -174,6 +174,7 @@ func (s *Server) assignments(ctx context.Context, in *assignmentsIn) (*one[api.A
 		return nil, err
 	}
 	defer cancel()
+	asked := s.Dispatch.Polling(in.ID)
 	if err := s.Raft.ConsistentRead(ctx); err != nil {
 		return nil, err
 	}
@@ -201,6 +202,8 @@ func (s *Server) assignments(ctx context.Context, in *assignmentsIn) (*one[api.A
 		}
 		select {
 		case <-changed:
+		case <-asked:
+			cancel()
 		case <-poll.Done():
 		}
 		// Placements of a new leader would not appear here.

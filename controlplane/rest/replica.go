@@ -199,3 +199,6 @@ func (m *mirror) Report(context.Context, uint64, api.AttemptReport) error { retu
 
 // Late implements Dispatch.
 func (m *mirror) Late(string) {}
+
+// Polling implements Dispatch.
+func (m *mirror) Polling(string) <-chan struct{} { return nil }

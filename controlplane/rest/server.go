@@ -46,6 +46,8 @@ type Raft interface {
 // Dispatch is the leader's scheduling loop. *dispatch.Dispatcher implements it.
 type Dispatch interface {
 	Heartbeat(nodeID string, h api.Heartbeat) (api.HeartbeatReply, error)
+	// Polling returns a channel that is closed when a node's poll must end, to test whether it is alive.
+	Polling(nodeID string) <-chan struct{}
 	Report(ctx context.Context, fence uint64, r api.AttemptReport) error
 	WaitReason(jobID, stage string) string
 	// FillNode sets the fields of a node that only the leader knows.
