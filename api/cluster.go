@@ -59,6 +59,7 @@ type GossipMember struct {
 	Name    string `json:"name,omitempty" doc:"name of the server or node, if known"`
 	Role    string `json:"role" enum:"server,agent"`
 	Address string `json:"address" doc:"gossip address, host:port"`
+	GPUs    *int   `json:"gpus,omitempty" doc:"number of GPUs that a node reports through gossip, once the report has arrived"`
 }
 
 // GossipKeyStatus holds digests of the gossip encryption keys. While the key is being replaced,

@@ -113,7 +113,7 @@ func (a *app) clusterGossip() *cobra.Command {
 		Use:   "gossip",
 		Short: "Show the members that a server knows through gossip",
 		Long: `Show the servers and agents that one server knows through gossip. It works without a leader, but is
-as a hint: a node that it cannot reach, for example behind NAT, works like any other.
+only a hint: a node that it cannot reach, for example behind NAT, works like any other.
 With --json: api.Gossip.`,
 		Example: `  tunemesh cluster gossip
   tunemesh cluster gossip --server https://10.0.0.7:7700 --json | jq -r '.members[].name'`,
@@ -126,9 +126,13 @@ With --json: api.Gossip.`,
 			if c.json {
 				return c.printJSON(g)
 			}
-			t := table.Table{Columns: []table.Column{{Title: "NAME", Shrink: 8}, {Title: "ID"}, {Title: "ROLE"}, {Title: "GOSSIP"}}}
+			t := table.Table{Columns: []table.Column{{Title: "NAME", Shrink: 8}, {Title: "ID"}, {Title: "ROLE"}, {Title: "GOSSIP"}, {Title: "GPUS"}}}
 			for _, k := range g.Members {
-				t.Row(k.Name, k.ID, k.Role, k.Address)
+				gpus := "-"
+				if k.GPUs != nil {
+					gpus = fmt.Sprint(*k.GPUs)
+				}
+				t.Row(k.Name, k.ID, k.Role, k.Address, gpus)
 			}
 			if err := c.table(&t); err != nil {
 				return err

@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net"
 	"strconv"
@@ -28,7 +29,7 @@ func (s *Server) openGossip(address string) error {
 	}
 	config := mesh.Config{
 		Name: s.id, BindAddr: host, BindPort: number, Key: s.creds.gossip,
-		Meta: mesh.Meta{Role: mesh.RoleServer}, Peers: s.gossipMembers, Connections: s.accepted,
+		Role: mesh.RoleServer, Peers: s.gossipMembers, Connections: s.accepted,
 		Logger: s.config.Log.With("component", "mesh"),
 	}
 	if ip := net.ParseIP(advertise); ip != nil && ip.String() != host {
@@ -64,6 +65,10 @@ func (c *cluster) Gossip() api.Gossip {
 	out := api.Gossip{Server: c.s.id, Name: c.s.config.Name, Members: []api.GossipMember{}}
 	for _, m := range c.s.gossip.Members() {
 		seen := api.GossipMember{ID: m.Name, Role: roleOf(m), Address: m.Addr}
+		var reported *api.Capability
+		if json.Unmarshal(m.Document, &reported) == nil && reported != nil {
+			seen.GPUs = new(len(reported.GPUs))
+		}
 		if server, err := c.s.raft.Store().Server(m.Name); err == nil {
 			seen.Name = server.Name
 		} else if node, err := c.s.raft.Store().Node(m.Name); err == nil {
@@ -84,7 +89,7 @@ func (s *Server) gossipSeen() map[string]int {
 }
 
 func roleOf(m mesh.Member) string {
-	if m.Meta.Role&mesh.RoleServer != 0 {
+	if m.Role&mesh.RoleServer != 0 {
 		return "server"
 	}
 	return "agent"

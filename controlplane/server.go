@@ -375,6 +375,7 @@ func (s *Server) openRaft() error {
 		Raft: s.raft, Store: s.raft.Store(), Events: events.Projection{Log: s.archive}, Publisher: s.objects, Clock: clock(), Archiver: archiver{s}, Remover: s.openGarbage(), Observer: s.metrics, Hold: s.store.hold,
 		Log: s.config.Log.With("component", "dispatch"),
 	})
+	s.gossip.OnLost(s.dispatch.Suspect)
 	return nil
 }
 

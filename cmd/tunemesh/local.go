@@ -204,8 +204,8 @@ func (l *local) stopNowAtSignal() (end func()) {
 	}
 }
 
-// gossip joins the mesh's gossip after the agent has registered. The agent also works
-// without gossip, which only speeds up the detection of failures.
+// gossip joins the mesh's gossip after the agent has registered. The agent also works without
+// gossip, but then its failure is noticed only when its lease expires.
 type gossip struct {
 	bind string // host:port
 	log  *slog.Logger
@@ -213,7 +213,9 @@ type gossip struct {
 	mu     sync.Mutex
 	member *mesh.Mesh
 	keys   [][]byte // the keys of member
-	closed bool
+	// reported is the digest of the capability that member reports.
+	reported string
+	closed   bool
 }
 
 func (g *gossip) join(r api.RegistrationReply) {
@@ -222,13 +224,20 @@ func (g *gossip) join(r api.RegistrationReply) {
 	if g.closed || len(r.GossipPeers) == 0 || len(r.GossipKeys) == 0 {
 		return
 	}
+	document, _ := json.Marshal(r.Node.Capability) // strings and numbers cannot fail
 	if g.member == nil {
-		m, err := g.open(r)
+		m, err := g.open(r, document)
 		if err != nil {
-			g.log.Warn("cannot join gossip: the node works, but its failure would be detected later", "err", err)
+			g.log.Warn("cannot join gossip: the node works, but its failure would be noticed only when its lease expires", "error", err)
 			return
 		}
-		g.member = m
+		g.member, g.reported = m, r.Node.Digest
+	}
+	if r.Node.Digest != g.reported {
+		if err := g.member.SetDocument(document); err != nil {
+			g.log.Warn("cannot report the capability through gossip", "error", err)
+		}
+		g.reported = r.Node.Digest
 	}
 	if err := g.member.SetKeys(r.GossipKeys); err != nil {
 		g.log.Warn("cannot change the gossip keys", "err", err)
@@ -247,7 +256,7 @@ func (g *gossip) digest() string {
 	return api.GossipKeysDigest(g.keys)
 }
 
-func (g *gossip) open(r api.RegistrationReply) (*mesh.Mesh, error) {
+func (g *gossip) open(r api.RegistrationReply, document []byte) (*mesh.Mesh, error) {
 	host, port, err := net.SplitHostPort(g.bind)
 	if err != nil {
 		return nil, fmt.Errorf("gossip address: %w", err)
@@ -256,13 +265,9 @@ func (g *gossip) open(r api.RegistrationReply) (*mesh.Mesh, error) {
 	if err != nil {
 		return nil, fmt.Errorf("gossip address %q: the port is not a number", g.bind)
 	}
-	document, err := json.Marshal(r.Node.Capability)
-	if err != nil {
-		return nil, fmt.Errorf("encode capability: %w", err)
-	}
 	return mesh.Open(mesh.Config{
 		Name: r.Node.ID, BindAddr: host, BindPort: number, Key: r.GossipKeys[0], Join: r.GossipPeers,
-		Meta: mesh.Meta{Role: mesh.RoleAgent}, Document: document, Logger: g.log,
+		Role: mesh.RoleAgent, Document: document, Logger: g.log,
 	})
 }
 
@@ -275,7 +280,7 @@ func (g *gossip) seen() map[string]int {
 	}
 	out := map[string]int{"server": 0, "agent": 0}
 	for _, m := range g.member.Members() {
-		if m.Meta.Role&mesh.RoleServer != 0 {
+		if m.Role&mesh.RoleServer != 0 {
 			out["server"]++
 		} else {
 			out["agent"]++

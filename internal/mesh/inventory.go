@@ -2,9 +2,9 @@ package mesh
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"encoding/json"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -14,17 +14,16 @@ import (
 // inventory implements memberlist's callbacks. It spreads the documents of all members with every
 // push/pull. Its methods must not block.
 type inventory struct {
-	self   string
-	meta   []byte
-	events chan<- Event
+	self string
+	role Role
 
 	mu        sync.Mutex
+	onLost    func(name string) // may be nil
 	documents map[string][]byte // by member
 	// alive contains the visible members, including this one. It has copies, because memberlist
 	// changes the nodes that its Members method returns.
 	alive map[string]node
-	// lost contains the addresses of members that disappeared without leaving, by name; at most
-	// maxLost.
+	// lost contains the addresses of members that disappeared, by name; at most maxLost.
 	lost     map[string]string
 	lastJoin time.Time
 }
@@ -32,10 +31,8 @@ type inventory struct {
 // node is the latest information about a member.
 type node struct {
 	address string // HOST:PORT
-	meta    []byte
+	meta
 }
-
-func nodeOf(n *memberlist.Node) node { return node{n.Address(), bytes.Clone(n.Meta)} }
 
 // maxLost limits how many lost members are remembered.
 const maxLost = 64
@@ -45,28 +42,28 @@ var (
 	_ memberlist.EventDelegate = (*inventory)(nil)
 )
 
-func newInventory(self string, meta, document []byte, events chan<- Event) *inventory {
-	i := &inventory{self: self, meta: meta, events: events, documents: map[string][]byte{}, alive: map[string]node{}, lost: map[string]string{}}
-	if len(document) > 0 {
-		i.documents[self] = document
-	}
+func newInventory(self string, role Role, document []byte) *inventory {
+	i := &inventory{self: self, role: role, documents: map[string][]byte{}, alive: map[string]node{}, lost: map[string]string{}}
+	i.setDocument(document)
 	return i
 }
 
-// document returns a member's document if it matches the digest in the member's meta.
-func (i *inventory) document(name string, digest [12]byte) []byte {
+// setDocument replaces this member's own document.
+func (i *inventory) setDocument(document []byte) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	doc := i.documents[name]
-	sum := sha256.Sum256(doc)
-	if doc == nil || !bytes.Equal(sum[:len(digest)], digest[:]) {
-		return nil
-	}
-	return bytes.Clone(doc)
+	i.documents[i.self] = document
+}
+
+// document returns a member's document, or nil if it has not arrived.
+func (i *inventory) document(name string) []byte {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return bytes.Clone(i.documents[name])
 }
 
 // NodeMeta implements memberlist.Delegate.
-func (i *inventory) NodeMeta(limit int) []byte { return i.meta[:min(limit, len(i.meta))] }
+func (i *inventory) NodeMeta(int) []byte { return meta{i.role, digestOf(i.document(i.self))}.encode() }
 
 // NotifyMsg implements memberlist.Delegate. We send no messages of our own.
 func (i *inventory) NotifyMsg([]byte) {}
@@ -79,16 +76,12 @@ func (i *inventory) GetBroadcasts(int, int) [][]byte { return nil }
 func (i *inventory) LocalState(bool) []byte {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	data, err := json.Marshal(i.documents)
-	if err != nil {
-		return nil
-	}
+	data, _ := json.Marshal(i.documents) // strings and bytes cannot fail
 	return data
 }
 
-// MergeRemoteState implements memberlist.Delegate. A received document simply replaces the old one;
-// readers compare it with the digest in the owner's meta. Documents of unknown members are dropped,
-// or they would circulate forever after their owner has left. memberlist reports members before it
+// MergeRemoteState implements memberlist.Delegate. It keeps only documents that match the digest in
+// their owner's meta, or old ones would circulate forever. memberlist reports members before it
 // delivers their documents.
 func (i *inventory) MergeRemoteState(data []byte, _ bool) {
 	var theirs map[string][]byte
@@ -98,7 +91,8 @@ func (i *inventory) MergeRemoteState(data []byte, _ bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for name, doc := range theirs {
-		if name != i.self && i.isAliveLocked(name) && len(doc) > 0 && len(doc) <= MaxDocument {
+		owner, alive := i.alive[name]
+		if alive && name != i.self && i.documents[name] == nil && len(doc) <= MaxDocument && digestOf(doc) == owner.digest {
 			i.documents[name] = doc
 		}
 	}
@@ -106,49 +100,47 @@ func (i *inventory) MergeRemoteState(data []byte, _ bool) {
 
 // NotifyJoin implements memberlist.EventDelegate.
 func (i *inventory) NotifyJoin(n *memberlist.Node) {
+	i.NotifyUpdate(n)
 	i.mu.Lock()
-	i.alive[n.Name], i.lastJoin = nodeOf(n), time.Now()
+	defer i.mu.Unlock()
+	i.lastJoin = time.Now()
 	delete(i.lost, n.Name)
-	i.mu.Unlock()
-	i.emit(Event{Name: n.Name})
 }
 
 // NotifyUpdate implements memberlist.EventDelegate.
 func (i *inventory) NotifyUpdate(n *memberlist.Node) {
 	i.mu.Lock()
-	i.alive[n.Name] = nodeOf(n)
-	i.mu.Unlock()
-	i.emit(Event{Name: n.Name})
-}
-
-// NotifyLeave implements memberlist.EventDelegate.
-func (i *inventory) NotifyLeave(n *memberlist.Node) {
-	i.mu.Lock()
-	delete(i.alive, n.Name)
-	if n.Name != i.self {
+	defer i.mu.Unlock()
+	now := node{n.Address(), decodeMeta(n.Meta)}
+	if n.Name != i.self && now.digest != i.alive[n.Name].digest {
 		delete(i.documents, n.Name)
 	}
-	if n.State != memberlist.StateLeft && n.Name != i.self && len(i.lost) < maxLost {
+	i.alive[n.Name] = now
+}
+
+// NotifyLeave implements memberlist.EventDelegate. memberlist does not tell whether the member left
+// or failed: it never sets n.State.
+func (i *inventory) NotifyLeave(n *memberlist.Node) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	delete(i.alive, n.Name)
+	if n.Name == i.self {
+		return
+	}
+	delete(i.documents, n.Name)
+	if len(i.lost) < maxLost {
 		i.lost[n.Name] = n.Address()
 	}
-	i.mu.Unlock()
-	i.emit(Event{Name: n.Name, Gone: true})
+	if i.onLost != nil {
+		i.onLost(n.Name)
+	}
 }
 
 // lostAddresses returns the addresses of lost members.
 func (i *inventory) lostAddresses() []string {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	out := make([]string, 0, len(i.lost))
-	for _, address := range i.lost {
-		out = append(out, address)
-	}
-	return out
-}
-
-func (i *inventory) isAliveLocked(name string) bool {
-	_, ok := i.alive[name]
-	return ok
+	return slices.Collect(maps.Values(i.lost))
 }
 
 // members returns a copy of alive.
@@ -163,11 +155,4 @@ func (i *inventory) lastJoinTime() time.Time {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	return i.lastJoin
-}
-
-func (i *inventory) emit(e Event) {
-	select {
-	case i.events <- e:
-	default:
-	}
 }

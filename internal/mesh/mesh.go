@@ -2,12 +2,11 @@ package mesh
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"slices"
 	"strconv"
@@ -33,19 +32,14 @@ type Config struct {
 	// Key encrypts the gossip with AES-GCM. It has 16, 24 or 32 bytes; without it, the gossip is
 	// not encrypted.
 	Key []byte
-	// Label separates meshes that share a network.
-	Label string
 	// Join lists addresses (HOST:PORT) of other members. Peers, if set, returns more of them. The
 	// member finds all others through them, and joins them again whenever they are not visible.
 	Join  []string
 	Peers func() []string
-	// Meta is part of every membership message. Open fills in its NodeHash and Digest.
-	Meta Meta
+	Role  Role
 	// Document is the capability document, at most MaxDocument bytes. It is spread by push/pull.
 	Document []byte
 
-	// JoinJitter is the maximum random delay before the first join.
-	JoinJitter time.Duration
 	// RejoinInterval is how often members join peers that are not visible, because memberlist does
 	// not recover from a partition by itself (memberlist#222). The default of 3 s lets the
 	// membership recover within 10 s of a partition healing, although each address that does not
@@ -57,9 +51,8 @@ type Config struct {
 	Logger       *slog.Logger
 	// Connections limits the TCP connections that the member accepts. By default it has a pool of its own.
 	Connections *connlimit.Pool
-
-	// transport replaces UDP and TCP in tests.
-	transport memberlist.Transport
+	// Transport replaces UDP and TCP, for a simulated network.
+	Transport memberlist.Transport
 }
 
 // joinTimeout limits a connection to one peer.
@@ -72,15 +65,9 @@ const MaxDocument = 64 << 10
 type Member struct {
 	Name string
 	Addr string // gossip address, HOST:PORT
-	Meta Meta
+	Role Role
 	// Document is the member's capability document, or nil until it has arrived.
 	Document []byte
-}
-
-// Event reports that a member was added, changed or removed.
-type Event struct {
-	Name string
-	Gone bool
 }
 
 // Mesh is a member of the gossip.
@@ -89,7 +76,8 @@ type Mesh struct {
 	list   *memberlist.Memberlist
 	state  *inventory
 	keys   *memberlist.Keyring // nil without encryption
-	events chan Event
+	// changed tells keepJoined that the document has changed.
+	changed chan struct{}
 
 	cancel context.CancelFunc
 	loop   sync.WaitGroup
@@ -107,25 +95,15 @@ func Open(c Config) (*Mesh, error) {
 	if c.Connections == nil {
 		c.Connections = connlimit.New(connlimit.OfProcess(), c.Logger)
 	}
-	if c.RejoinInterval == 0 {
-		c.RejoinInterval = 3 * time.Second
-	}
+	c.RejoinInterval = cmp.Or(c.RejoinInterval, 3*time.Second)
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
-	hash, digest := sha256.Sum256([]byte(c.Name)), sha256.Sum256(c.Document)
-	copy(c.Meta.NodeHash[:], hash[:])
-	copy(c.Meta.Digest[:], digest[:])
-
-	m := &Mesh{config: c, events: make(chan Event, 256)}
-	m.state = newInventory(c.Name, c.Meta.Encode(), c.Document, m.events)
+	m := &Mesh{config: c, state: newInventory(c.Name, c.Role, c.Document), changed: make(chan struct{}, 1)}
 	mc := memberlist.DefaultLANConfig()
 	mc.Name = c.Name
 	mc.BindAddr, mc.BindPort = c.BindAddr, c.BindPort
-	if c.AdvertiseAddr != "" {
-		mc.AdvertiseAddr = c.AdvertiseAddr
-	}
-	mc.AdvertisePort = c.BindPort
+	mc.AdvertiseAddr, mc.AdvertisePort = c.AdvertiseAddr, c.BindPort
 	if len(c.Key) > 0 {
 		ring, err := memberlist.NewKeyring(nil, c.Key)
 		if err != nil {
@@ -133,7 +111,7 @@ func Open(c Config) (*Mesh, error) {
 		}
 		m.keys = ring
 	}
-	mc.Keyring, mc.Label, mc.Transport = m.keys, c.Label, c.transport
+	mc.Keyring, mc.Transport = m.keys, c.Transport
 	mc.Delegate, mc.Events = m.state, m.state
 	// An address that does not answer must not delay the others for the default 10 s.
 	mc.TCPTimeout = joinTimeout
@@ -143,9 +121,7 @@ func Open(c Config) (*Mesh, error) {
 	// Compressing small packets costs more than it saves: with 200 members, 0.23 instead of 0.06
 	// CPU cores.
 	mc.EnableCompression = false
-	if c.SyncInterval > 0 {
-		mc.PushPullInterval = c.SyncInterval
-	}
+	mc.PushPullInterval = cmp.Or(c.SyncInterval, mc.PushPullInterval)
 	mc.Logger = bridge(c.Logger, &m.closing)
 	var err error
 	m.goroutines = trackGoroutines(func() { m.list, err = create(mc, c.Connections) })
@@ -167,13 +143,10 @@ func (c Config) validate() error {
 	default:
 		return fmt.Errorf("mesh: key is %d bytes long, want 16, 24 or 32", len(c.Key))
 	}
-	if len(c.Document) > MaxDocument {
-		return fmt.Errorf("mesh: document is %d bytes long, at most %d are allowed", len(c.Document), MaxDocument)
+	if err := checkDocument(c.Document); err != nil {
+		return err
 	}
-	advertised := c.AdvertiseAddr
-	if advertised == "" {
-		advertised = c.BindAddr
-	}
+	advertised := cmp.Or(c.AdvertiseAddr, c.BindAddr)
 	ip := net.ParseIP(advertised)
 	if ip == nil || !ip.IsLoopback() {
 		return nil
@@ -191,88 +164,33 @@ func (c Config) validate() error {
 	return nil
 }
 
-// keepJoined joins the known peers, and joins them again whenever they are not visible.
-func (m *Mesh) keepJoined(ctx context.Context) {
-	wait := time.Duration(0)
-	if m.config.JoinJitter > 0 {
-		wait = rand.N(m.config.JoinJitter)
-	}
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		}
-		var joining sync.WaitGroup
-		for _, peer := range append(m.missing(), m.syncPartner()...) {
-			joining.Go(func() { // in parallel, because an address that does not answer takes 2 s
-				if _, err := m.list.Join([]string{peer}); err != nil {
-					m.config.Logger.Debug("cannot join a peer", "peer", peer, "err", err)
-				}
-			})
-		}
-		joining.Wait()
-		// Add some jitter, so that not all members join at once when a partition heals.
-		timer.Reset(m.config.RejoinInterval + rand.N(m.config.RejoinInterval/4+1))
-	}
-}
-
-// These limit how many peers are joined in one round. Each peer that answers tells about all
-// members on its side.
-const (
-	joinKnown = 5
-	joinLost  = 3
-)
-
-// missing returns addresses to join: a random few of the known peers and of the lost members that
-// are not visible.
-func (m *Mesh) missing() []string {
-	var visible []string
-	for _, n := range m.state.members() {
-		visible = append(visible, n.address)
-	}
-	known := slices.Clone(m.config.Join)
-	if m.config.Peers != nil {
-		known = append(known, m.config.Peers()...)
-	}
-	pick := func(from []string, limit int) (out []string) {
-		for _, i := range rand.Perm(len(from)) {
-			if len(out) < limit && !slices.Contains(visible, from[i]) {
-				out, visible = append(out, from[i]), append(visible, from[i])
-			}
-		}
-		return out
-	}
-	return append(pick(known, joinKnown), pick(m.state.lostAddresses(), joinLost)...)
-}
-
-// After a join, members also exchange their full states, because gossip reaches each member only
-// with some probability. In 4 of 800 runs in which seven members met at once, a member was missing
-// until memberlist's own exchange up to 43 s later.
-const (
-	// syncAfterJoin is how long after a join this continues.
-	syncAfterJoin = 15 * time.Second
-	// maxSyncing is roughly how many members do this per round, however large the mesh is.
-	maxSyncing = 32
-)
-
-// syncPartner returns the address of a random member to exchange the full state with, or none if no
-// member was added recently.
-func (m *Mesh) syncPartner() []string {
-	if time.Since(m.state.lastJoinTime()) > syncAfterJoin {
-		return nil
-	}
-	members := m.state.members()
-	delete(members, m.config.Name)
-	if len(members) > maxSyncing && rand.N(len(members)) >= maxSyncing {
-		return nil
-	}
-	for _, other := range members { // the first one in random order
-		return []string{other.address}
+func checkDocument(document []byte) error {
+	if len(document) > MaxDocument {
+		return fmt.Errorf("mesh: document is %d bytes long, at most %d are allowed", len(document), MaxDocument)
 	}
 	return nil
+}
+
+// SetDocument replaces the member's capability document. In the background, it is sent to the known
+// peers at once; other members get it by push/pull.
+func (m *Mesh) SetDocument(document []byte) error {
+	if err := checkDocument(document); err != nil {
+		return err
+	}
+	m.state.setDocument(document)
+	select {
+	case m.changed <- struct{}{}:
+	default:
+	}
+	return nil
+}
+
+// OnLost sets a function that is called when another member has left or is considered dead. The
+// function must not block or call the Mesh.
+func (m *Mesh) OnLost(f func(name string)) {
+	m.state.mu.Lock()
+	defer m.state.mu.Unlock()
+	m.state.onLost = f
 }
 
 // SetKeys replaces the encryption keys. The member encrypts with the first one and accepts all of
@@ -308,19 +226,11 @@ func (m *Mesh) Addr() string { return m.list.LocalNode().Address() }
 func (m *Mesh) Members() []Member {
 	var out []Member
 	for name, n := range m.state.members() {
-		meta, err := DecodeMeta(n.meta)
-		if err != nil {
-			m.config.Logger.Debug("cannot decode a member's meta", "node", name, "err", err)
-		}
-		out = append(out, Member{Name: name, Addr: n.address, Meta: meta, Document: m.state.document(name, meta.Digest)})
+		out = append(out, Member{Name: name, Addr: n.address, Role: n.role, Document: m.state.document(name)})
 	}
 	slices.SortFunc(out, func(a, b Member) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
-
-// Events reports changes of the membership. It is a hint: if the reader is slow, new events are
-// dropped.
-func (m *Mesh) Events() <-chan Event { return m.events }
 
 // Close leaves the mesh and stops the member. It returns when all of its goroutines have ended.
 func (m *Mesh) Close() error {
@@ -332,7 +242,7 @@ func (m *Mesh) Close() error {
 		if m.list.NumMembers() > 1 {
 			// If this message is lost, the others notice the missing member themselves.
 			if leave := m.list.Leave(time.Second); leave != nil {
-				m.config.Logger.Debug("cannot tell the others that this member leaves", "err", leave)
+				m.config.Logger.Debug("cannot tell the others that this member leaves", "error", leave)
 			}
 		}
 		if shut := m.list.Shutdown(); shut != nil {

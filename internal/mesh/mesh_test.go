@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
-	"pgregory.net/rapid"
 
 	"github.com/tunemesh/tunemesh/internal/mesh"
 	"github.com/tunemesh/tunemesh/test/freeport"
@@ -46,21 +45,20 @@ func waitFor(t *testing.T, what string, ok func() bool) {
 }
 
 func TestMembersSeeEachOtherAndTheirDocuments(t *testing.T) {
-	server := member(t, mesh.Config{Name: "s-1", Key: key, Meta: mesh.Meta{Role: mesh.RoleServer, Port: 7700}})
+	server := member(t, mesh.Config{Name: "s-1", Key: key, Role: mesh.RoleServer})
 	all := []*mesh.Mesh{server}
 	for i := range 2 {
 		all = append(all, member(t, mesh.Config{
 			Name: fmt.Sprintf("n-%d", i), Key: key, Join: []string{server.Addr()},
-			Meta: mesh.Meta{Role: mesh.RoleAgent, FreeSlots: uint16(i + 1)}, Document: fmt.Appendf(nil, `{"cores":%d}`, i),
+			Role: mesh.RoleAgent, Document: fmt.Appendf(nil, `{"cores":%d}`, i),
 		}))
 	}
 	for _, m := range all {
 		waitFor(t, "three members with their documents", func() bool {
 			seen := m.Members()
 			return len(seen) == 3 &&
-				seen[0].Name == "n-0" && string(seen[0].Document) == `{"cores":0}` && seen[0].Meta.Role == mesh.RoleAgent &&
-				seen[1].Name == "n-1" && string(seen[1].Document) == `{"cores":1}` && seen[1].Meta.FreeSlots == 2 &&
-				seen[2].Meta.Port == 7700
+				seen[0].Name == "n-0" && string(seen[0].Document) == `{"cores":0}` && seen[0].Role == mesh.RoleAgent &&
+				seen[1].Name == "n-1" && string(seen[1].Document) == `{"cores":1}` && seen[2].Role == mesh.RoleServer
 		})
 	}
 	if err := all[1].Close(); err != nil {
@@ -106,27 +104,4 @@ func TestAnInvalidConfigIsRefused(t *testing.T) {
 			t.Errorf("got %v, want an error that contains %q", err, tt.text)
 		}
 	}
-}
-
-func TestMetaSurvivesEncoding(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		m := mesh.Meta{Version: 1, Role: mesh.Role(rapid.Byte().Draw(t, "role")), Port: rapid.Uint16().Draw(t, "port"), FreeSlots: rapid.Uint16().Draw(t, "slots")}
-		copy(m.NodeHash[:], rapid.SliceOfN(rapid.Byte(), 8, 8).Draw(t, "node"))
-		copy(m.Digest[:], rapid.SliceOfN(rapid.Byte(), 12, 12).Draw(t, "digest"))
-		got, err := mesh.DecodeMeta(m.Encode())
-		if err != nil || got != m {
-			t.Fatalf("%+v became %+v (%v)", m, got, err)
-		}
-	})
-}
-
-func FuzzDecodeMeta(f *testing.F) {
-	f.Add(mesh.Meta{Role: mesh.RoleAgent}.Encode())
-	f.Add([]byte{})
-	f.Fuzz(func(t *testing.T, data []byte) {
-		m, err := mesh.DecodeMeta(data)
-		if err == nil && len(m.Encode()) != 32 {
-			t.Error("the encoded meta does not have 32 bytes")
-		}
-	})
 }

@@ -62,7 +62,7 @@ func (n *network) open(t *testing.T, address string, c Config) *Mesh {
 	n.mu.Lock()
 	h := n.hosts[address]
 	n.mu.Unlock()
-	c.BindAddr, c.BindPort, c.transport = h.ip.String(), networkPort, h
+	c.BindAddr, c.BindPort, c.Transport = h.ip.String(), networkPort, h
 	m, err := Open(c)
 	if err != nil {
 		t.Fatal(err)

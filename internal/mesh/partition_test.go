@@ -182,3 +182,20 @@ func TestCloseWaitsForAProbeInProgress(t *testing.T) {
 		})
 	}
 }
+
+// memberlist's own exchange would take up to 30 s.
+func TestANewDocumentReachesTheServersAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3, 2)
+		time.Sleep(time.Minute) // until the exchanges that follow a join are over
+		if err := f.members["a1"].SetDocument([]byte("two GPUs")); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(100 * time.Millisecond)
+		for _, server := range []string{"s1", "s2", "s3"} {
+			if got := f.members[server].Members()[0]; string(got.Document) != "two GPUs" {
+				t.Errorf("%s has the document %q of %s", server, got.Document, got.Name)
+			}
+		}
+	})
+}

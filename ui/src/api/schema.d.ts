@@ -3133,6 +3133,11 @@ export interface components {
         GossipMember: {
             /** @description gossip address, host:port */
             address: string;
+            /**
+             * Format: int64
+             * @description number of GPUs that a node reports through gossip, once the report has arrived
+             */
+            gpus?: number;
             /** @description id of the server or node */
             id: string;
             /** @description name of the server or node, if known */
