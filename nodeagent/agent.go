@@ -77,6 +77,7 @@ func New(cfg Config, cp ControlPlane) (*Agent, error) {
 	}
 	a.cfg.Logger = cfg.Logger.With("node", id.NodeID)
 	a.lease = newLease(time.Now)
+	a.sampler.gpusChanged = make(chan struct{}, 1)
 	return a, nil
 }
 
@@ -112,7 +113,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	defer end()
 	registered := make(chan struct{})
 	var group sync.WaitGroup
-	group.Go(func() { a.keepLease(loops, registered) })
+	group.Go(func() { a.keepLease(loops, sync.OnceFunc(func() { close(registered) })) })
 	group.Go(func() { a.followAssignments(loops, work, registered) })
 	group.Go(func() { a.watchLease(loops) })
 	group.Go(func() { a.collectGarbage(loops) })

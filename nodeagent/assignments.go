@@ -11,7 +11,10 @@ import (
 )
 
 // followAssignments polls the attempts that should run on this node and starts or stops
-// attempts accordingly. Every reply is complete, so a lost or repeated one does no harm.
+// attempts accordingly. Every response is complete, so a lost or repeated one does no harm.
+//
+// The next poll must follow a response at once: the leader ends a poll to find out whether a node
+// that gossip has lost is alive.
 func (a *Agent) followAssignments(ctx, work context.Context, registered <-chan struct{}) {
 	select {
 	case <-registered:

@@ -131,7 +131,7 @@ type Config struct {
 	Launcher launcher.Launcher
 	// Detect returns the machine's capability; capability.Detect by default.
 	Detect func(ctx context.Context, dir string) api.Capability
-	// DetectInterval is how often Detect is called; 5 minutes by default.
+	// DetectInterval is how often Detect is called while GPULoads finds the same GPUs; 5 minutes by default.
 	DetectInterval time.Duration
 	// GPULoads measures the GPUs; capability.GPULoads by default.
 	GPULoads func(ctx context.Context) []api.GPULoad

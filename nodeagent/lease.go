@@ -1,6 +1,7 @@
 package nodeagent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -20,50 +21,34 @@ const (
 	selfStopMargin = 30 * time.Second
 )
 
-// lease tracks how long the agent may run attempts. It counts from when a heartbeat was sent,
-// so it always ends before the leader's lease does.
+// lease tracks how long the agent may run attempts. It counts from when a heartbeat was sent, so it
+// always ends before the time that the leader has promised. The leader keeps that promise even if it
+// considers the node disconnected earlier.
 type lease struct {
 	now func() time.Time
 
 	mu    sync.Mutex
 	acked time.Time // when the last acknowledged heartbeat was sent
 	ttl   time.Duration
-	every time.Duration // heartbeat interval from the last reply; 0 if it had none
+	every time.Duration // heartbeat interval
 }
 
 func newLease(now func() time.Time) *lease {
-	return &lease{now: now, acked: now(), ttl: defaultTTL}
+	return &lease{now: now, acked: now(), ttl: defaultTTL, every: defaultHeartbeat}
 }
 
-func (l *lease) renew(sent time.Time) {
+// renew records the response to a registration or a heartbeat. A duration of 0 changes nothing.
+func (l *lease) renew(sent time.Time, ttl, every time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.acked = sent
+	l.acked, l.ttl, l.every = sent, cmp.Or(max(ttl, 0), l.ttl), cmp.Or(max(every, 0), l.every)
 }
 
-func (l *lease) setTTL(d time.Duration) {
+// pace returns the time between two heartbeats.
+func (l *lease) pace() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if d > 0 {
-		l.ttl = d
-	}
-}
-
-// setPace sets the heartbeat interval from a reply.
-func (l *lease) setPace(every time.Duration) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.every = every
-}
-
-// pace returns the interval from the last reply, or have if there was none.
-func (l *lease) pace(have time.Duration) time.Duration {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.every > 0 {
-		return l.every
-	}
-	return have
+	return l.every
 }
 
 // age returns the time since the last acknowledged heartbeat.
@@ -85,55 +70,28 @@ func (l *lease) lapsed(grace time.Duration) bool {
 	return l.now().Sub(l.acked) > limit
 }
 
-// keepLease registers the node and sends heartbeats. It closes registered after the first
-// registration.
-func (a *Agent) keepLease(ctx context.Context, registered chan<- struct{}) {
-	var (
-		interval = defaultHeartbeat
-		capable  = a.detect(ctx)
-		known    bool // this agent is registered with this capability
-		failures int
-	)
+// keepLease registers the node and sends heartbeats. It calls registered after each registration.
+func (a *Agent) keepLease(ctx context.Context, registered func()) {
+	a.detect(ctx)
 	// Detection can take long with a broken driver. It must not delay heartbeats.
-	detected := make(chan api.Capability, 1)
+	changed := make(chan struct{}, 1)
 	var detecting sync.WaitGroup
 	defer detecting.Wait()
-	detecting.Go(func() { a.redetect(ctx, detected) })
-	for ctx.Err() == nil {
+	detecting.Go(func() { a.redetect(ctx, changed) })
+	known := false // this agent is registered with this capability
+	for failures := 0; ctx.Err() == nil; {
 		var err error
-		select {
-		case fresh := <-detected:
-			known = known && capability.Digest(fresh) == capability.Digest(capable)
-			capable = fresh
-		default:
-		}
+		capable := *a.detected.Load()
 		if !known {
-			var reply api.RegistrationReply
-			sent := time.Now()
-			if reply, err = a.register(ctx, capable); err == nil {
+			if err = a.register(ctx, capable); err == nil {
 				known = true
-				a.lease.renew(sent)
-				a.lease.setTTL(reply.LeaseTTL)
-				if interval = a.cfg.HeartbeatInterval; interval == 0 {
-					interval = reply.HeartbeatInterval
-				}
-				def(&interval, defaultHeartbeat)
-				if a.cfg.OnRegistered != nil {
-					a.cfg.OnRegistered(reply)
-				}
-				if registered != nil {
-					close(registered)
-					registered = nil
-				}
+				registered()
 			}
 		}
 		if known {
 			known, err = a.heartbeat(ctx, capable, a.sampler.load())
-			if a.cfg.HeartbeatInterval == 0 {
-				interval = a.lease.pace(interval)
-			}
 		}
-		pause := interval
+		pause := cmp.Or(a.cfg.HeartbeatInterval, a.lease.pace())
 		if err != nil || !known {
 			if failures == 0 && ctx.Err() == nil {
 				if err == nil {
@@ -142,7 +100,7 @@ func (a *Agent) keepLease(ctx context.Context, registered chan<- struct{}) {
 					a.cfg.Logger.Warn("cannot register or send a heartbeat; retrying", "error", err)
 				}
 			}
-			pause = min(a.backoff(failures), interval)
+			pause = min(a.backoff(failures), pause)
 			failures++
 		} else {
 			if failures > 0 {
@@ -150,17 +108,38 @@ func (a *Agent) keepLease(ctx context.Context, registered chan<- struct{}) {
 			}
 			failures = 0
 		}
-		sleep(ctx, pause)
+		select {
+		case <-time.After(pause):
+		case <-changed:
+			known = false
+		case <-ctx.Done():
+		}
 	}
 }
 
-// redetect detects the capability regularly, since drivers may be added or removed.
-func (a *Agent) redetect(ctx context.Context, out chan<- api.Capability) {
-	for sleep(ctx, a.cfg.DetectInterval) {
+// redetect detects the capability again when a GPU appears or disappears, and regularly for
+// everything else, such as a new engine.
+func (a *Agent) redetect(ctx context.Context, changed chan<- struct{}) {
+	for {
 		select {
-		case out <- a.detect(ctx):
+		case <-time.After(a.cfg.DetectInterval):
+		case <-a.sampler.gpusChanged:
 		case <-ctx.Done():
+			return
 		}
+		before := capability.Digest(*a.detected.Load())
+		if c := a.detect(ctx); capability.Digest(c) != before && ctx.Err() == nil {
+			a.cfg.Logger.Info("the capability of this node has changed", "gpus", len(c.GPUs))
+			poke(changed)
+		}
+	}
+}
+
+// poke wakes the reader of a channel with a buffer of one. Several pokes before it wakes count as one.
+func poke(ch chan<- struct{}) {
+	select {
+	case ch <- struct{}{}:
+	default:
 	}
 }
 
@@ -185,11 +164,20 @@ func (a *Agent) gpus() []api.GPU {
 	return nil
 }
 
-func (a *Agent) register(ctx context.Context, c api.Capability) (api.RegistrationReply, error) {
-	return a.cp.Register(ctx, a.id.NodeID, api.Registration{
+func (a *Agent) register(ctx context.Context, c api.Capability) error {
+	sent := time.Now()
+	reply, err := a.cp.Register(ctx, a.id.NodeID, api.Registration{
 		Name: a.cfg.Name, PublicKey: a.id.Public(), Labels: a.cfg.Labels, Capability: c, Digest: capability.Digest(c),
 		Version: a.cfg.Version, Protocol: api.ProtocolVersion,
 	})
+	if err != nil {
+		return err
+	}
+	a.lease.renew(sent, reply.LeaseTTL, reply.HeartbeatInterval)
+	if a.cfg.OnRegistered != nil {
+		a.cfg.OnRegistered(reply)
+	}
+	return nil
 }
 
 // heartbeat sends one heartbeat. It returns known=false if the node must register again.
@@ -206,9 +194,7 @@ func (a *Agent) heartbeat(ctx context.Context, c api.Capability, load api.NodeLo
 		var p *api.Problem
 		return !errors.As(err, &p) || p.Type != api.ProblemNotFound, err
 	}
-	a.lease.renew(sent)
-	a.lease.setTTL(reply.LeaseTTL)
-	a.lease.setPace(reply.HeartbeatInterval)
+	a.lease.renew(sent, reply.LeaseTTL, reply.HeartbeatInterval)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, f := range reply.Stale {

@@ -13,15 +13,10 @@ func TestALongerLeaseLetsAnAttemptRunLonger(t *testing.T) {
 	for _, ttl := range []time.Duration{20 * time.Second, 48 * time.Second, 80 * time.Second} {
 		for _, grace := range []time.Duration{0, 59 * time.Second, time.Minute, 10 * time.Minute} {
 			l := newLease(func() time.Time { return now })
-			l.setTTL(ttl)
-			l.setPace(ttl / 4)
-			if every := l.pace(5 * time.Second); every != ttl/4 {
+			l.renew(now, ttl, ttl/4)
+			l.renew(now, 0, 0) // the response to an unregistered node
+			if every := l.pace(); every != ttl/4 {
 				t.Errorf("a heartbeat is due every %v, want %v", every, ttl/4)
-			}
-			l.setTTL(0) // the answer to an unregistered node
-			l.setPace(0)
-			if every := l.pace(7 * time.Second); every != 7*time.Second {
-				t.Errorf("a heartbeat is due every %v, want 7s", every)
 			}
 			sent := now
 			now = sent.Add(ttl/4 + time.Second)

@@ -2,6 +2,7 @@ package nodeagent
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -38,12 +39,15 @@ func (m *loadMeter) measure(dir string) api.NodeLoad {
 	return load
 }
 
-// loadInterval is how often the load is measured.
+// loadInterval is how often the load is measured, and so how soon a new or missing GPU is noticed.
 const loadInterval = 5 * time.Second
 
 // sampler holds the latest load. It measures independently of the heartbeats, because that can
 // take long with a broken driver.
 type sampler struct {
+	// gpusChanged is poked when a measurement finds other GPUs than the one before it.
+	gpusChanged chan struct{}
+
 	mu     sync.Mutex
 	newest api.NodeLoad
 }
@@ -57,9 +61,13 @@ func (s *sampler) load() api.NodeLoad {
 func (s *sampler) run(ctx context.Context, dir string, gpus func(context.Context) []api.GPULoad) {
 	var meter loadMeter
 	for {
-		load := meter.measure(dir)
-		s.set(load, s.load().GPUs)
-		s.set(load, gpus(ctx))
+		load, before := meter.measure(dir), s.load().GPUs
+		s.set(load, before)
+		now := gpus(ctx)
+		s.set(load, now)
+		if !slices.EqualFunc(before, now, func(a, b api.GPULoad) bool { return a.Index == b.Index }) {
+			poke(s.gpusChanged)
+		}
 		if !sleep(ctx, loadInterval) {
 			return
 		}
