@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 	"golang.org/x/term"
 
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 )
 
 // user types the next keys at each prompt.
@@ -63,9 +63,9 @@ func TestAConversationInATerminal(t *testing.T) {
 	u := &user{t: t, keyboard: keyboard, keys: []string{
 		"onx\x7fe\r", "\x1b[A\r", "\x1b[200~a\nb\x1b[201~", "\r", "half\x03", "two\r", "\x04",
 	}}
-	l := cmdline{t: t, stdin: tty, screen: cli.Screen{Terminal: true, Width: 80, Height: 24}}
+	l := cmdline{t: t, stdin: tty, screen: app.Screen{Terminal: true, Width: 80, Height: 24}}
 	var err bytes.Buffer
-	if code := cli.Run(t.Context(), l.root(u, &err), []string{"chat", folder(t, "single")}, &err); code != 0 {
+	if code := app.Run(t.Context(), l.root(u, &err), []string{"chat", folder(t, "single")}, &err); code != 0 {
 		t.Fatalf("exit code %d, %s", code, err.String())
 	}
 	var answers []string

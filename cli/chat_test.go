@@ -10,19 +10,19 @@ import (
 	"testing"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 )
 
 // fakeLoad loads models that answer with all messages they get. A model whose folder has the file
 // "single" was trained on single questions.
-func fakeLoad(_ context.Context, r cli.LoadRequest) ([]cli.Talker, error) {
+func fakeLoad(_ context.Context, r app.LoadRequest) ([]app.Talker, error) {
 	for _, dir := range []string{r.Base, r.Adapter, r.Full} {
 		if st, err := os.Stat(dir); dir != "" && (err != nil || !st.IsDir()) {
 			return nil, fmt.Errorf("there is no folder %s", dir)
 		}
 	}
 	_, err := os.Stat(filepath.Join(r.Base, "single"))
-	out := []cli.Talker{echo{name: r.Name, single: err == nil}}
+	out := []app.Talker{echo{name: r.Name, single: err == nil}}
 	if r.WithBase {
 		out = append(out, echo{name: "base", single: err == nil})
 	}
@@ -37,11 +37,11 @@ type echo struct {
 func (e echo) SingleQuestions() bool { return e.single }
 func (e echo) Close() error          { return nil }
 
-func (e echo) Answer(ctx context.Context, q cli.Conversation, piece func(string)) (cli.Answer, error) {
+func (e echo) Answer(ctx context.Context, q app.Conversation, piece func(string)) (app.Answer, error) {
 	last := q.Messages[len(q.Messages)-1].Content
 	switch last {
 	case "fail":
-		return cli.Answer{}, errors.New("it failed")
+		return app.Answer{}, errors.New("it failed")
 	case "long":
 		piece(" begun")
 		this, err := os.FindProcess(os.Getpid())
@@ -49,16 +49,16 @@ func (e echo) Answer(ctx context.Context, q cli.Conversation, piece func(string)
 			err = this.Signal(os.Interrupt) // the user presses Ctrl-C
 		}
 		if err != nil {
-			return cli.Answer{}, err
+			return app.Answer{}, err
 		}
 		<-ctx.Done()
-		return cli.Answer{}, ctx.Err()
+		return app.Answer{}, ctx.Err()
 	}
 	piece(" " + e.name)
 	for _, m := range q.Messages {
 		piece(fmt.Sprintf(" %s:%s", m.Role[:1], strings.ReplaceAll(m.Content, " ", "_")))
 	}
-	return cli.Answer{Tokens: 5, CutOff: last == "cut"}, nil
+	return app.Answer{Tokens: 5, CutOff: last == "cut"}, nil
 }
 
 // folder returns a folder with files, which have their own names as content.
@@ -108,7 +108,7 @@ func TestOneQuestion(t *testing.T) {
 	if r := l.run("chat", folder(t), "cut"); r.code != 0 || !strings.Contains(r.err, "(cut off after 5 tokens; see --max-tokens)") {
 		t.Errorf("exit code %d, %s", r.code, r.err)
 	}
-	if r := l.run("chat", folder(t), "fail"); r.code != cli.ExitInternal || !strings.Contains(r.err, "it failed") {
+	if r := l.run("chat", folder(t), "fail"); r.code != app.ExitInternal || !strings.Contains(r.err, "it failed") {
 		t.Errorf("exit code %d, %s", r.code, r.err)
 	}
 }
@@ -149,7 +149,7 @@ func TestAReplacedBaseModelIsNotUsed(t *testing.T) {
 	m.objects = map[string][]api.Artifact{"files of tunemesh-mini": stored(m, "model.safetensors")}
 	m.artifacts = []api.StageArtifact{{Stage: "training", Artifact: stored(m, "adapter/adapter_config.json")[0]}, {Stage: "export", Artifact: stored(m, "model_card.json")[0]}}
 	m.bytes["adapter_config.json"] = "adapter/adapter_config.json"
-	for sum, code := range map[string]int{"model.safetensors": 0, "another": cli.ExitRefused} {
+	for sum, code := range map[string]int{"model.safetensors": 0, "another": app.ExitRefused} {
 		m.bytes["model_card.json"] = `{"base_model":{"weights_sha256":"` + sum + `"}}`
 		r := cmdline{t: t, mesh: m}.run("chat", jobID, "hi", "--cache-dir", t.TempDir())
 		if r.code != code || code != 0 && !strings.Contains(r.err, "the base model tunemesh-mini was replaced after job "+jobID) {
@@ -172,7 +172,7 @@ func TestAnAdapterInAFolderAnswers(t *testing.T) {
 	if r := l.run("chat", dir, "hi", "--model", folder(t)); r.code != 0 {
 		t.Errorf("exit code %d, %s", r.code, r.err)
 	}
-	if r := l.run("chat", dir, "hi", "--model", "other"); r.code != cli.ExitRefused || !strings.Contains(r.err, "the mesh has no base model other for the adapter") {
+	if r := l.run("chat", dir, "hi", "--model", "other"); r.code != app.ExitRefused || !strings.Contains(r.err, "the mesh has no base model other for the adapter") {
 		t.Errorf("exit code %d, %s", r.code, r.err)
 	}
 }
@@ -186,16 +186,16 @@ func TestAWrongChatIsRefusedWithAHint(t *testing.T) {
 		code int
 		want string
 	}{
-		{nil, cli.ExitUsage, "missing JOB, MODEL or FOLDER"},
-		{[]string{"nobody"}, cli.ExitRefused, "no job or model is named nobody"},
-		{[]string{filepath.Join(folder(t, "a.gguf"), "a.gguf")}, cli.ExitUsage, "is a file, not a folder"},
-		{[]string{"./nowhere"}, cli.ExitUsage, "there is no folder ./nowhere"},
-		{[]string{folder(t), "--base"}, cli.ExitUsage, "is a base model itself"},
-		{[]string{folder(t), "--temperature", "-1"}, cli.ExitUsage, "invalid --temperature -1"},
-		{[]string{folder(t), "--max-tokens", "0"}, cli.ExitUsage, "invalid --max-tokens 0"},
-		{[]string{folder(t), "--precision", "q3"}, cli.ExitUsage, `unknown --precision "q3"`},
-		{[]string{"job_01JDCK9999999999999999RUN0"}, cli.ExitRefused, "has no tuned model yet"},
-		{[]string{"job_01JDCK8888888888888888FA10"}, cli.ExitRefused, "has no tuned model"},
+		{nil, app.ExitUsage, "missing JOB, MODEL or FOLDER"},
+		{[]string{"nobody"}, app.ExitRefused, "no job or model is named nobody"},
+		{[]string{filepath.Join(folder(t, "a.gguf"), "a.gguf")}, app.ExitUsage, "is a file, not a folder"},
+		{[]string{"./nowhere"}, app.ExitUsage, "there is no folder ./nowhere"},
+		{[]string{folder(t), "--base"}, app.ExitUsage, "is a base model itself"},
+		{[]string{folder(t), "--temperature", "-1"}, app.ExitUsage, "invalid --temperature -1"},
+		{[]string{folder(t), "--max-tokens", "0"}, app.ExitUsage, "invalid --max-tokens 0"},
+		{[]string{folder(t), "--precision", "q3"}, app.ExitUsage, `unknown --precision "q3"`},
+		{[]string{"job_01JDCK9999999999999999RUN0"}, app.ExitRefused, "has no tuned model yet"},
+		{[]string{"job_01JDCK8888888888888888FA10"}, app.ExitRefused, "has no tuned model"},
 	} {
 		r := l.run(append([]string{"chat"}, c.args...)...)
 		if r.code != c.code || !strings.Contains(r.err, c.want) || !strings.Contains(r.err, "Hint: ") {

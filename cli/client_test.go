@@ -17,7 +17,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/test/freeport"
 )
 
@@ -148,11 +148,11 @@ func TestProblemsOfTheServerArePrintedWithTheirFields(t *testing.T) {
 	env := map[string]string{"TUNEMESH_SERVER": s.URL, "TUNEMESH_TOKEN": "secret"}
 	r := real(t, env).run("job", "submit", "--dataset", someDataset, "--priority", "13")
 	want := "Error: the job is not valid\n  config.training.rank: is 0, want 1 to 1024\nHint: docs/config.md lists the fields\n"
-	if r.code != cli.ExitRefused || r.err != want {
+	if r.code != app.ExitRefused || r.err != want {
 		t.Errorf("exit code %d, got\n%swant\n%s", r.code, r.err, want)
 	}
 	r = real(t, map[string]string{"TUNEMESH_SERVER": s.URL}).run("job", "list")
-	if r.code != cli.ExitRefused || !strings.Contains(r.err, "tunemesh login") {
+	if r.code != app.ExitRefused || !strings.Contains(r.err, "tunemesh login") {
 		t.Errorf("without a token: exit code %d, %q", r.code, r.err)
 	}
 }
@@ -165,11 +165,11 @@ func TestAnUnreachableServerIsReported(t *testing.T) {
 		code int
 		want string
 	}{
-		"nothing known":   {map[string]string{}, []string{"job", "list"}, cli.ExitUnreachable, "tunemesh dev"},
-		"nobody there":    {map[string]string{"TUNEMESH_SERVER": url}, []string{"job", "list"}, cli.ExitUnreachable, "no server answers at " + url},
-		"by flag":         {map[string]string{}, []string{"node", "list", "--server", url + "," + url}, cli.ExitUnreachable, "no server answers at"},
-		"no address":      {map[string]string{}, []string{"job", "list", "--server", "localhost:8440"}, cli.ExitUsage, "http://HOST:PORT"},
-		"no such host":    {map[string]string{}, []string{"job", "list", "--server", "http://mesh.invalid"}, cli.ExitUnreachable, "mesh.invalid"},
+		"nothing known":   {map[string]string{}, []string{"job", "list"}, app.ExitUnreachable, "tunemesh dev"},
+		"nobody there":    {map[string]string{"TUNEMESH_SERVER": url}, []string{"job", "list"}, app.ExitUnreachable, "no server answers at " + url},
+		"by flag":         {map[string]string{}, []string{"node", "list", "--server", url + "," + url}, app.ExitUnreachable, "no server answers at"},
+		"no address":      {map[string]string{}, []string{"job", "list", "--server", "localhost:8440"}, app.ExitUsage, "http://HOST:PORT"},
+		"no such host":    {map[string]string{}, []string{"job", "list", "--server", "http://mesh.invalid"}, app.ExitUnreachable, "mesh.invalid"},
 		"version is fine": {map[string]string{"TUNEMESH_SERVER": url}, []string{"version"}, 0, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -202,7 +202,7 @@ func TestLoginIsRememberedForItsServerOnly(t *testing.T) {
 	env := map[string]string{"XDG_CONFIG_HOME": dir}
 	l := real(t, env)
 	l.stdin = strings.NewReader("wrong\n")
-	if r := l.run("login", s.URL); r.code != cli.ExitRefused {
+	if r := l.run("login", s.URL); r.code != app.ExitRefused {
 		t.Errorf("a wrong token: exit code %d, %s", r.code, r.err)
 	}
 	if got := tree(t, dir); got != "" {
@@ -219,7 +219,7 @@ func TestLoginIsRememberedForItsServerOnly(t *testing.T) {
 	if r := l.run("job", "list"); r.code != 0 {
 		t.Errorf("job list after login: exit code %d, %s", r.code, r.err)
 	}
-	if r := l.run("job", "list", "--server", other.URL); r.code != cli.ExitRefused {
+	if r := l.run("job", "list", "--server", other.URL); r.code != app.ExitRefused {
 		t.Errorf("the token was sent to another server: exit code %d", r.code)
 	}
 	if r := l.run("job", "list", "--server", other.URL, "--token", "secret"); r.code != 0 {
@@ -238,10 +238,10 @@ func TestALoginKeepsThoseOfOtherMeshes(t *testing.T) {
 		t.Fatalf("login: exit code %d, %s", r.code, r.err)
 	}
 	for range 2 { // the next start has a new token
-		if _, err := cli.AddContext(path, cli.Context{Server: dev.URL, Token: "old"}); err != nil {
+		if _, err := app.AddContext(path, app.Context{Server: dev.URL, Token: "old"}); err != nil {
 			t.Fatal(err)
 		}
-		current, err := cli.AddContext(path, cli.Context{Server: dev.URL, Token: "secret"})
+		current, err := app.AddContext(path, app.Context{Server: dev.URL, Token: "secret"})
 		if err != nil || current.Server != lab.URL {
 			t.Fatalf("commands use %v, %v", current, err)
 		}
@@ -255,7 +255,7 @@ func TestALoginKeepsThoseOfOtherMeshes(t *testing.T) {
 	if r := l.run("login", dev.URL); r.code != 0 {
 		t.Fatalf("login with the saved token: exit code %d, %s", r.code, r.err)
 	}
-	if c, err := cli.LoadContext(path); err != nil || c.Server != dev.URL {
+	if c, err := app.LoadContext(path); err != nil || c.Server != dev.URL {
 		t.Errorf("after the login, commands use %v, %v", c, err)
 	}
 	if r := l.run("job", "list", "--server", lab.URL); r.code != 0 {
@@ -265,8 +265,8 @@ func TestALoginKeepsThoseOfOtherMeshes(t *testing.T) {
 
 func TestTheLatestLocalMeshIsTheDefault(t *testing.T) {
 	path, a, b := filepath.Join(t.TempDir(), "context.json"), t.TempDir(), filepath.Join(t.TempDir(), "deleted")
-	for _, c := range []cli.Context{{Server: "http://127.0.0.1:1", Dev: a}, {Server: "http://127.0.0.1:2", Dev: b}, {Server: "http://127.0.0.1:3", Dev: a}} {
-		if got, err := cli.AddContext(path, c); err != nil || got != c {
+	for _, c := range []app.Context{{Server: "http://127.0.0.1:1", Dev: a}, {Server: "http://127.0.0.1:2", Dev: b}, {Server: "http://127.0.0.1:3", Dev: a}} {
+		if got, err := app.AddContext(path, c); err != nil || got != c {
 			t.Errorf("commands use %v, %v; want %v", got, err, c)
 		}
 	}
@@ -277,14 +277,14 @@ func TestTheLatestLocalMeshIsTheDefault(t *testing.T) {
 
 func TestContextFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "a", "b", "context.json")
-	if c, err := cli.LoadContext(path); err != nil || c != (cli.Context{}) {
+	if c, err := app.LoadContext(path); err != nil || c != (app.Context{}) {
 		t.Errorf("no file: %v, %v", c, err)
 	}
-	want := cli.Context{Server: "http://127.0.0.1:7700", Token: "secret"}
-	if err := cli.SaveContext(path, want); err != nil {
+	want := app.Context{Server: "http://127.0.0.1:7700", Token: "secret"}
+	if err := app.SaveContext(path, want); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := cli.LoadContext(path); err != nil || got != want {
+	if got, err := app.LoadContext(path); err != nil || got != want {
 		t.Errorf("got %v, %v", got, err)
 	}
 	if got := tree(t, filepath.Dir(path)); got != "context.json" {
@@ -293,11 +293,11 @@ func TestContextFile(t *testing.T) {
 	if err := os.WriteFile(path, []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := cli.LoadContext(path); err == nil || !strings.Contains(err.Error(), "tunemesh login") {
+	if _, err := app.LoadContext(path); err == nil || !strings.Contains(err.Error(), "tunemesh login") {
 		t.Errorf("a damaged file: %v", err)
 	}
 	env := map[string]string{"HOME": "/home/x", "XDG_CONFIG_HOME": "relative"}
-	if got, _ := cli.ContextPath(func(k string) string { return env[k] }); got != "/home/x/.config/tunemesh/context.json" {
+	if got, _ := app.ContextPath(func(k string) string { return env[k] }); got != "/home/x/.config/tunemesh/context.json" {
 		t.Errorf("path is %s", got)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 )
 
 func TestDatasetCleanWritesWhatWasAccepted(t *testing.T) {
@@ -36,7 +36,7 @@ func TestDatasetCleanWritesWhatWasAccepted(t *testing.T) {
 		t.Errorf("the copy is\n%s(%v), want\n%s", got, err, want)
 	}
 	// The answers to the questions would be lost if this came last.
-	if r := run("a\n"); r.code != cli.ExitUsage || !strings.Contains(r.err, "exists already") || strings.Contains(r.out, "row 43") {
+	if r := run("a\n"); r.code != app.ExitUsage || !strings.Contains(r.err, "exists already") || strings.Contains(r.out, "row 43") {
 		t.Errorf("%+v", r)
 	}
 	if now, _ := os.ReadFile(path); string(now) != original {

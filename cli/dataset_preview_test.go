@@ -10,11 +10,11 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 )
 
 // fakePreview returns the file's text as a sample, and its own input as the instruction.
-func fakePreview(_ context.Context, r cli.PreviewRequest) (*contract.Preview, error) {
+func fakePreview(_ context.Context, r app.PreviewRequest) (*contract.Preview, error) {
 	data, err := os.ReadFile(r.File)
 	if err != nil {
 		return nil, err
@@ -49,11 +49,11 @@ func TestDataAreCheckedBeforeTheyAreSent(t *testing.T) {
 		uploaded, jobs   int
 		said, mustNotSay string
 	}{
-		{[]string{"job", "submit", "--dataset", bad}, "", cli.ExitUsage, 0, 0, "the job would fail on its data: too many at row 7", "Uploaded"},
-		{[]string{"job", "submit", "--dataset", "-"}, "why?", cli.ExitUsage, 0, 0, "the job would fail on its data: too many at row 7", "Uploaded"},
-		{[]string{"job", "submit", "--dataset", someDataset}, "", cli.ExitUsage, 0, 0, "the job would fail on its data: too many at row 7", "Uploaded"},
+		{[]string{"job", "submit", "--dataset", bad}, "", app.ExitUsage, 0, 0, "the job would fail on its data: too many at row 7", "Uploaded"},
+		{[]string{"job", "submit", "--dataset", "-"}, "why?", app.ExitUsage, 0, 0, "the job would fail on its data: too many at row 7", "Uploaded"},
+		{[]string{"job", "submit", "--dataset", someDataset}, "", app.ExitUsage, 0, 0, "the job would fail on its data: too many at row 7", "Uploaded"},
 		{[]string{"job", "submit", "--dataset", good}, "", 0, 1, 1, "Data: jsonl, 100 rows, task qa (the columns say so)", "would fail"},
-		{[]string{"job", "submit", "--dry-run", "--dataset", bad}, "", cli.ExitUsage, 0, 0, "the job would fail on its data: too many at row 7", "Uploaded"},
+		{[]string{"job", "submit", "--dry-run", "--dataset", bad}, "", app.ExitUsage, 0, 0, "the job would fail on its data: too many at row 7", "Uploaded"},
 		{[]string{"dataset", "upload", bad}, "", 0, 1, 0, "A job with default settings would fail: too many at row 7", "Error"},
 		{[]string{"dataset", "upload", "-"}, "why?", 0, 1, 0, "A job with default settings would fail: too many at row 7", "Error"},
 		{[]string{"dataset", "upload", bad}, "", 0, 1, 0, "uploaded all the same. Delete it: tunemesh dataset delete ds_", "Next:"},
@@ -75,13 +75,13 @@ func TestAPreviewMarksTheTokensTrainedOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := cmdline{t: t}.run("dataset", "preview", file)
-	if r.code != cli.ExitUsage { // a job would be refused
+	if r.code != app.ExitUsage { // a job would be refused
 		t.Fatalf("%+v", r)
 	}
 	golden(t, "dataset-preview.golden", r.out+r.err)
 	r = cmdline{t: t}.run("dataset", "preview", file, "--json", "--task", "qa", "--set", "preprocessing.max_length=64")
 	var p contract.Preview
-	if err := json.Unmarshal([]byte(r.out), &p); err != nil || r.code != cli.ExitUsage || r.err != "" || len(p.Faults) != 1 || len(p.Shown) != 1 || !p.Shown[0].Pieces[1].Loss {
+	if err := json.Unmarshal([]byte(r.out), &p); err != nil || r.code != app.ExitUsage || r.err != "" || len(p.Faults) != 1 || len(p.Shown) != 1 || !p.Shown[0].Pieces[1].Loss {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	if !strings.HasPrefix(p.Instruction, "qa.jsonl {") || !strings.Contains(p.Instruction, `"task":"qa"`) || !strings.Contains(p.Instruction, `"max_length":64`) || !strings.HasSuffix(p.Instruction, "} ") {
@@ -101,7 +101,7 @@ func TestAPreviewReadsStandardInput(t *testing.T) {
 		"is a directory":          {t.TempDir()},
 		"only one of FILE and":    {"-", "--config", "-"},
 	} {
-		if r := (cmdline{t: t}).run(append([]string{"dataset", "preview"}, args...)...); r.code != cli.ExitUsage || !strings.Contains(r.err, want) {
+		if r := (cmdline{t: t}).run(append([]string{"dataset", "preview"}, args...)...); r.code != app.ExitUsage || !strings.Contains(r.err, want) {
 			t.Errorf("%v: %+v", args, r)
 		}
 	}
@@ -123,7 +123,7 @@ func TestAPreviewDownloadsOnlyWhatItNeeds(t *testing.T) {
 		"nothing.csv is neither a file nor a dataset": {"nothing.csv"},
 		"want 0 to 1,000": {id, "--samples", "9999"},
 	} {
-		if r := (cmdline{t: t, mesh: mesh}).run(append([]string{"dataset", "preview"}, args...)...); r.code != cli.ExitUsage || !strings.Contains(r.err, want) {
+		if r := (cmdline{t: t, mesh: mesh}).run(append([]string{"dataset", "preview"}, args...)...); r.code != app.ExitUsage || !strings.Contains(r.err, want) {
 			t.Errorf("%v: %+v", args, r)
 		}
 	}

@@ -7,19 +7,19 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 )
 
 // fakeNames finds two fixed names.
-func fakeNames(_ context.Context, r cli.NamesRequest) ([][]cli.Name, error) {
+func fakeNames(_ context.Context, r app.NamesRequest) ([][]app.Name, error) {
 	if r.Model.Source != "hf:dslim/bert-base-NER" {
-		return nil, cli.Invalid("", "the model is %q", r.Model.Source)
+		return nil, app.Invalid("", "the model is %q", r.Model.Source)
 	}
-	out := make([][]cli.Name, len(r.Texts))
+	out := make([][]app.Name, len(r.Texts))
 	for i, text := range r.Texts {
 		for name, kind := range map[string]string{"Anna Lee": "person", "Paris": "place"} {
 			if at := strings.Index(text, name); at >= 0 {
-				out[i] = append(out[i], cli.Name{Kind: kind, Start: at, End: at + len(name)})
+				out[i] = append(out[i], app.Name{Kind: kind, Start: at, End: at + len(name)})
 			}
 		}
 	}
@@ -47,14 +47,14 @@ func TestDatasetRedactWritesACopyWithoutNames(t *testing.T) {
 		if want := "text,label\n" + test.want + ",bug\nThe lamp is broken,other\n[PERSON] again,bug\n"; string(got) != want {
 			t.Errorf("the copy is\n%s, want\n%s", got, want)
 		}
-		if r := run(test.args...); r.code != cli.ExitUsage || !strings.Contains(r.err, "choose another name") {
+		if r := run(test.args...); r.code != app.ExitUsage || !strings.Contains(r.err, "choose another name") {
 			t.Errorf("a second copy: %+v", r)
 		}
 		if err := os.Remove(copied); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if r := run("--names", "people"); r.code != cli.ExitUsage || !strings.Contains(r.err, "want person, place, organization") {
+	if r := run("--names", "people"); r.code != app.ExitUsage || !strings.Contains(r.err, "want person, place, organization") {
 		t.Errorf("%+v", r)
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api/client"
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 )
 
 // Errors of this machine must not be reported as an unreachable server, although
@@ -45,28 +45,28 @@ func TestLocalErrorsAreNotReportedAsNetworkErrors(t *testing.T) {
 		code int
 		want string
 	}{
-		"a full disk":           {&client.CallError{What: "download a", Err: &fs.PathError{Op: "write", Path: "/out/a", Err: syscall.ENOSPC}}, cli.ExitInternal, "the disk is full: cannot write /out/a Hint: free some space"},
-		"a full disk, no file":  {fmt.Errorf("sync: %w", syscall.ENOSPC), cli.ExitInternal, "the disk is full Hint:"},
-		"a quota":               {&os.LinkError{Op: "rename", Old: "/out/.a", New: "/out/a", Err: syscall.EDQUOT}, cli.ExitInternal, "disk quota of this user is exceeded: cannot write /out/a"},
-		"a port that is taken":  {listen(taken.Addr().String()), cli.ExitUsage, "choose another --http-addr"},
-		"no address to listen":  {listen("nonsense"), cli.ExitUsage, "HOST:PORT"},
-		"no address in a flag":  {fmt.Errorf("--http-addr: %w", noAddress), cli.ExitUsage, "--http-addr: address nonsense: missing port in address Hint: write the listen address as HOST:PORT"},
-		"another's address":     {listen("192.0.2.1:0"), cli.ExitUsage, "this machine does not have that address"},
-		"a name of no machine":  {listen("no-such-host.invalid:0"), cli.ExitUsage, "controlplane: listen for the API"},
-		"no file":               {fmt.Errorf("engine install: requirements: %w", missing), cli.ExitInternal, "engine install: requirements: open"},
-		"no program":            {fmt.Errorf("start: %w", notRun), cli.ExitInternal, "/no/such/program"},
-		"an error number":       {fmt.Errorf("lock: %w", syscall.EBADF), cli.ExitInternal, "lock: bad file descriptor"},
-		"a file cut off":        {fmt.Errorf("the log: %w", io.ErrUnexpectedEOF), cli.ExitInternal, "the log: unexpected EOF"},
-		"a time that is over":   {fmt.Errorf("no leader: %w", context.DeadlineExceeded), cli.ExitInternal, "no leader"},
-		"a connection cut off":  {&client.CallError{What: "GET /api/v1/jobs", Err: io.ErrUnexpectedEOF}, cli.ExitUnreachable, "lost the connection to the server"},
-		"no answer in time":     {&client.CallError{What: "GET /api/v1/jobs", Err: context.DeadlineExceeded}, cli.ExitUnreachable, "did not answer in time"},
-		"nobody there":          {&client.CallError{What: "GET /api/v1/jobs", Err: &url.Error{Op: "Get", URL: "http://mesh.test/v1", Err: &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}}}, cli.ExitUnreachable, "no server answers at http://mesh.test"},
-		"no way there":          {&net.OpError{Op: "dial", Err: syscall.EHOSTUNREACH}, cli.ExitUnreachable, "the server cannot be reached"},
-		"an answer of nonsense": {&client.CallError{What: "GET /api/v1/jobs", Err: errors.New("decode response: invalid character")}, cli.ExitInternal, "decode response"},
+		"a full disk":           {&client.CallError{What: "download a", Err: &fs.PathError{Op: "write", Path: "/out/a", Err: syscall.ENOSPC}}, app.ExitInternal, "the disk is full: cannot write /out/a Hint: free some space"},
+		"a full disk, no file":  {fmt.Errorf("sync: %w", syscall.ENOSPC), app.ExitInternal, "the disk is full Hint:"},
+		"a quota":               {&os.LinkError{Op: "rename", Old: "/out/.a", New: "/out/a", Err: syscall.EDQUOT}, app.ExitInternal, "disk quota of this user is exceeded: cannot write /out/a"},
+		"a port that is taken":  {listen(taken.Addr().String()), app.ExitUsage, "choose another --http-addr"},
+		"no address to listen":  {listen("nonsense"), app.ExitUsage, "HOST:PORT"},
+		"no address in a flag":  {fmt.Errorf("--http-addr: %w", noAddress), app.ExitUsage, "--http-addr: address nonsense: missing port in address Hint: write the listen address as HOST:PORT"},
+		"another's address":     {listen("192.0.2.1:0"), app.ExitUsage, "this machine does not have that address"},
+		"a name of no machine":  {listen("no-such-host.invalid:0"), app.ExitUsage, "controlplane: listen for the API"},
+		"no file":               {fmt.Errorf("engine install: requirements: %w", missing), app.ExitInternal, "engine install: requirements: open"},
+		"no program":            {fmt.Errorf("start: %w", notRun), app.ExitInternal, "/no/such/program"},
+		"an error number":       {fmt.Errorf("lock: %w", syscall.EBADF), app.ExitInternal, "lock: bad file descriptor"},
+		"a file cut off":        {fmt.Errorf("the log: %w", io.ErrUnexpectedEOF), app.ExitInternal, "the log: unexpected EOF"},
+		"a time that is over":   {fmt.Errorf("no leader: %w", context.DeadlineExceeded), app.ExitInternal, "no leader"},
+		"a connection cut off":  {&client.CallError{What: "GET /api/v1/jobs", Err: io.ErrUnexpectedEOF}, app.ExitUnreachable, "lost the connection to the server"},
+		"no answer in time":     {&client.CallError{What: "GET /api/v1/jobs", Err: context.DeadlineExceeded}, app.ExitUnreachable, "did not answer in time"},
+		"nobody there":          {&client.CallError{What: "GET /api/v1/jobs", Err: &url.Error{Op: "Get", URL: "http://mesh.test/v1", Err: &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}}}, app.ExitUnreachable, "no server answers at http://mesh.test"},
+		"no way there":          {&net.OpError{Op: "dial", Err: syscall.EHOSTUNREACH}, app.ExitUnreachable, "the server cannot be reached"},
+		"an answer of nonsense": {&client.CallError{What: "GET /api/v1/jobs", Err: errors.New("decode response: invalid character")}, app.ExitInternal, "decode response"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var said strings.Builder
-			code := cli.Report(&said, c.err)
+			code := app.Report(&said, c.err)
 			if text := strings.Join(strings.Fields(said.String()), " "); code != c.code || !strings.Contains(text, c.want) {
 				t.Errorf("exit code %d, %q; want %d and %q", code, text, c.code, c.want)
 			}
@@ -80,7 +80,7 @@ func TestAnInvalidSnapshotFileIsAUsageError(t *testing.T) {
 	l := real(t, map[string]string{"TUNEMESH_SERVER": s.URL, "TUNEMESH_TOKEN": "secret"})
 	for _, verb := range []string{"inspect", "restore"} {
 		for path, want := range map[string]string{file(t, "s", "{"): "is not a valid snapshot", filepath.Join(t.TempDir(), "s"): "does not exist"} {
-			if r := l.run("snapshot", verb, path); r.code != cli.ExitUsage || !strings.Contains(r.err, want) {
+			if r := l.run("snapshot", verb, path); r.code != app.ExitUsage || !strings.Contains(r.err, want) {
 				t.Errorf("%s: exit code %d, %s; want %q", verb, r.code, r.err, want)
 			}
 		}
@@ -101,7 +101,7 @@ func TestEveryErrorIsJSONWithJSON(t *testing.T) {
 				continue // a verb that takes all of that
 			}
 			var p struct{ Title string }
-			if err := json.Unmarshal([]byte(r.err), &p); err != nil || p.Title == "" || r.code != cli.ExitUsage && r.code != cli.ExitRefused {
+			if err := json.Unmarshal([]byte(r.err), &p); err != nil || p.Title == "" || r.code != app.ExitUsage && r.code != app.ExitRefused {
 				t.Errorf("%s %v: exit code %d, %q", c.CommandPath(), wrong, r.code, r.err)
 			}
 		}
@@ -128,7 +128,7 @@ func TestAnUnknownCommandIsNamedWhateverItsFlags(t *testing.T) {
 		`unknown command "tunemesh job lost"`:                    {"job", "lost", "--colour"},
 		"unknown flag: --colour":                                 {"job", "--colour"},
 	} {
-		if r := (cmdline{t: t, mesh: demoMesh()}).run(args...); r.code != cli.ExitUsage || !strings.Contains(r.err, want) {
+		if r := (cmdline{t: t, mesh: demoMesh()}).run(args...); r.code != app.ExitUsage || !strings.Contains(r.err, want) {
 			t.Errorf("%v: exit code %d, %s; want %q", args, r.code, r.err, want)
 		}
 	}
@@ -141,7 +141,7 @@ func TestANegativeNumberIsRefused(t *testing.T) {
 		{"token", "create", "--role", "node", "--uses", "-2"}, {"dataset", "preview", "f.csv", "--samples", "-1"},
 		{"node", "drain", "ws-anna", "--wait", "--timeout", "-5s"},
 	} {
-		if r := (cmdline{t: t, mesh: demoMesh()}).run(args...); r.code != cli.ExitUsage || !strings.Contains(r.err, "-") || r.out != "" {
+		if r := (cmdline{t: t, mesh: demoMesh()}).run(args...); r.code != app.ExitUsage || !strings.Contains(r.err, "-") || r.out != "" {
 			t.Errorf("%v: exit code %d, %s", args, r.code, r.err)
 		}
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/internal/results"
 )
@@ -489,31 +490,31 @@ type result struct {
 // cmdline runs command lines against a mesh.
 type cmdline struct {
 	t      *testing.T
-	mesh   cli.Mesh // nil: the real client
+	mesh   app.Mesh // nil: the real client
 	env    map[string]string
-	screen cli.Screen
+	screen app.Screen
 	stdin  io.Reader
 	ctx    context.Context
 	// connect replaces mesh if each server answers differently.
-	connect func(cli.Context) (cli.Mesh, error)
+	connect func(app.Context) (app.Mesh, error)
 }
 
 func (l cmdline) root(out, errOut io.Writer) *cobra.Command {
-	o := cli.Options{
+	o := app.Options{
 		Version: api.Version{Version: "0.1.0", Commit: "abc1234", Go: "go1.26.0", Protocol: 1},
 		Now:     func() time.Time { return noon },
 		Getenv:  func(k string) string { return l.env[k] },
-		Screen: func(io.Writer) cli.Screen {
+		ScreenOf: func(io.Writer) app.Screen {
 			if l.screen.Width == 0 {
-				return cli.Screen{Width: 100, Height: 40}
+				return app.Screen{Width: 100, Height: 40}
 			}
 			return l.screen
 		},
 		Import: fakeImport, Preview: fakePreview, Names: fakeNames, Load: fakeLoad,
 	}
-	o.Connect = l.connect
+	o.Open = l.connect
 	if l.mesh != nil {
-		o.Connect = func(cli.Context) (cli.Mesh, error) { return l.mesh, nil }
+		o.Open = func(app.Context) (app.Mesh, error) { return l.mesh, nil }
 		if l.env == nil {
 			l.env = map[string]string{"TUNEMESH_SERVER": "http://mesh.test"}
 		}
@@ -543,7 +544,7 @@ func (l cmdline) run(args ...string) result {
 	if ctx == nil {
 		ctx = context.Background()
 	}
-	code := cli.Run(ctx, root, args, &errOut)
+	code := app.Run(ctx, root, args, &errOut)
 	return result{out.String(), errOut.String(), code}
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 )
 
 // mcpClient runs `tunemesh mcp` and connects to it as an assistant would. ask is the dialog of that
@@ -23,7 +23,7 @@ func mcpClient(t *testing.T, mesh *fakeMesh, ask func(string) string, args ...st
 	var said strings.Builder
 	ended := make(chan int, 1)
 	go func() {
-		ended <- cli.Run(t.Context(), l.root(toClient, &said), append([]string{"mcp"}, args...), &said)
+		ended <- app.Run(t.Context(), l.root(toClient, &said), append([]string{"mcp"}, args...), &said)
 		toClient.Close()
 	}()
 	o := &mcp.ClientOptions{}

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 )
 
 // A model appears when it is complete. An interrupted download continues with the missing files.
@@ -16,7 +16,7 @@ func TestAModelIsDownloaded(t *testing.T) {
 	m.objects = map[string][]api.Artifact{"files of tunemesh-mini": stored(m, "config.json", "model.safetensors")}
 	l := cmdline{t: t, mesh: m}
 	m.full = "model.safetensors"
-	if r := l.run("model", "get", "tune", dir); r.code != cli.ExitInternal || !strings.Contains(r.err, "the disk is full") {
+	if r := l.run("model", "get", "tune", dir); r.code != app.ExitInternal || !strings.Contains(r.err, "the disk is full") {
 		t.Fatalf("exit code %d, %s", r.code, r.err)
 	}
 	if _, err := os.Stat(dir); err == nil {
@@ -33,10 +33,10 @@ func TestAModelIsDownloaded(t *testing.T) {
 	if data, err := os.ReadFile(filepath.Join(dir, "model.safetensors")); err != nil || string(data) != "model.safetensors" {
 		t.Errorf("%q, %v", data, err)
 	}
-	if r := l.run("model", "get", "tune", folder(t, "mine")); r.code != cli.ExitUsage || !strings.Contains(r.err, "already exists and has other files") {
+	if r := l.run("model", "get", "tune", folder(t, "mine")); r.code != app.ExitUsage || !strings.Contains(r.err, "already exists and has other files") {
 		t.Errorf("into another folder: exit code %d, %s", r.code, r.err)
 	}
-	if r := l.run("model", "get", "none"); r.code != cli.ExitRefused || !strings.Contains(r.err, "there is no model \"none\"") {
+	if r := l.run("model", "get", "none"); r.code != app.ExitRefused || !strings.Contains(r.err, "there is no model \"none\"") {
 		t.Errorf("an unknown model: exit code %d, %s", r.code, r.err)
 	}
 }
@@ -45,7 +45,7 @@ func TestAModelIsDownloaded(t *testing.T) {
 func TestAModelStaysInItsFolder(t *testing.T) {
 	m, dir := demoMesh(), t.TempDir()
 	m.objects = map[string][]api.Artifact{"files of mini": stored(m, "../config.json")}
-	if r := (cmdline{t: t, mesh: m}).run("model", "get", "tune", filepath.Join(dir, "mini")); r.code != cli.ExitRefused || tree(t, dir) != "" {
+	if r := (cmdline{t: t, mesh: m}).run("model", "get", "tune", filepath.Join(dir, "mini")); r.code != app.ExitRefused || tree(t, dir) != "" {
 		t.Errorf("exit code %d, %s, files %s", r.code, r.err, tree(t, dir))
 	}
 }

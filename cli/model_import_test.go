@@ -15,12 +15,12 @@ import (
 	"testing"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 )
 
 // fakeImport copies the source file, or model.safetensors of a folder. For a hub source it
 // writes "from the hub". It rejects a file with the text "refuse".
-func fakeImport(_ context.Context, r cli.ImportRequest) (cli.Imported, error) {
+func fakeImport(_ context.Context, r app.ImportRequest) (app.Imported, error) {
 	outDir, dtype := r.OutDir, r.DType
 	progress := func(done, total int64) { r.Progress("convert", done, total) }
 	source := r.Source
@@ -36,27 +36,27 @@ func fakeImport(_ context.Context, r cli.ImportRequest) (cli.Imported, error) {
 		done = func() { fetchedDone++ }
 	}
 	if err != nil {
-		return cli.Imported{}, err
+		return app.Imported{}, err
 	}
 	switch string(data) {
 	case "refuse":
-		return cli.Imported{}, fmt.Errorf("import %s: architectures is [Qwen2ForCausalLM]", r.Name)
+		return app.Imported{}, fmt.Errorf("import %s: architectures is [Qwen2ForCausalLM]", r.Name)
 	case "full":
-		return cli.Imported{}, fmt.Errorf("import %s: %w", r.Name, &fs.PathError{Op: "write", Path: "model.safetensors", Err: syscall.ENOSPC})
+		return app.Imported{}, fmt.Errorf("import %s: %w", r.Name, &fs.PathError{Op: "write", Path: "model.safetensors", Err: syscall.ENOSPC})
 	case "away":
 		r.Notice("the hub at http://hub is away; trying again in 1s.")
-		return cli.Imported{}, cli.Unreachable("", "the hub at http://hub is away (after 6 tries)")
+		return app.Imported{}, app.Unreachable("", "the hub at http://hub is away (after 6 tries)")
 	}
 	if err := os.MkdirAll(outDir, 0o755); err != nil {
-		return cli.Imported{}, err
+		return app.Imported{}, err
 	}
 	if err := os.WriteFile(filepath.Join(outDir, "model.safetensors"), data, 0o644); err != nil {
-		return cli.Imported{}, err
+		return app.Imported{}, err
 	}
 	progress(1, 2)
 	progress(2, 2)
 	sum := sha256.Sum256(data)
-	return cli.Imported{
+	return app.Imported{
 		Architecture: "LlamaForCausalLM", Parameters: 134_515_008, DType: "F32", SourceDType: "Q4_1" + dtype, Context: 8192, Tokenizer: "byte-level BPE, 49152 tokens",
 		Template: "own", License: "apache-2.0", Notes: []string{"the weights are exact"}, Warnings: []string{"set template to chatml in the job's config"},
 		Files:  []api.ModelFile{{Name: "model.safetensors", Size: int64(len(data)), SHA256: hex.EncodeToString(sum[:])}},
@@ -117,7 +117,7 @@ func TestAStoredModelIsNotUploadedAgain(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	mesh.manifests = nil
-	if r := l.run("model", "import", modelFile(t, "weights"), "--name", "other"); r.code != cli.ExitRefused || !strings.Contains(r.err, "--replace") {
+	if r := l.run("model", "import", modelFile(t, "weights"), "--name", "other"); r.code != app.ExitRefused || !strings.Contains(r.err, "--replace") {
 		t.Errorf("%+v", r)
 	}
 	if len(mesh.uploads) > 0 || len(mesh.manifests) > 0 {
@@ -156,7 +156,7 @@ func TestAnImportUploadsLostFilesAgain(t *testing.T) {
 
 func TestADryRunNeedsNoMesh(t *testing.T) {
 	r := cmdline{t: t}.run("model", "import", modelFile(t, "weights"), "--dry-run", "--json")
-	var found cli.Imported
+	var found app.Imported
 	if err := json.Unmarshal([]byte(r.out), &found); err != nil || r.code != 0 || found.Architecture != "LlamaForCausalLM" || len(found.Files) != 1 {
 		t.Errorf("%+v, %v", r, err)
 	}
@@ -173,7 +173,7 @@ func TestWrongImportsAreRefusedBeforeTheWork(t *testing.T) {
 		"missing SOURCE":                   {},
 	} {
 		r := cmdline{t: t, mesh: mesh}.run(append([]string{"model", "import"}, args...)...)
-		if r.code != cli.ExitUsage || !strings.Contains(r.err, want) {
+		if r.code != app.ExitUsage || !strings.Contains(r.err, want) {
 			t.Errorf("%v: %+v, want %q", args, r, want)
 		}
 	}
@@ -189,9 +189,9 @@ func TestErrorsOfImportsAreExplained(t *testing.T) {
 		code int
 		said string
 	}{
-		"refuse": {cli.ExitUsage, "(v2).Q4_1.gguf: architectures is [Qwen2ForCausalLM]"},
-		"full":   {cli.ExitInternal, "Hint: free some space in " + work + ", or choose a folder on another disk with --work-dir"},
-		"away":   {cli.ExitUnreachable, "Waiting: the hub at http://hub is away; trying again in 1s. Error: the hub at http://hub is away (after 6 tries)"},
+		"refuse": {app.ExitUsage, "(v2).Q4_1.gguf: architectures is [Qwen2ForCausalLM]"},
+		"full":   {app.ExitInternal, "Hint: free some space in " + work + ", or choose a folder on another disk with --work-dir"},
+		"away":   {app.ExitUnreachable, "Waiting: the hub at http://hub is away; trying again in 1s. Error: the hub at http://hub is away (after 6 tries)"},
 	} {
 		r := cmdline{t: t}.run("model", "import", modelFile(t, content), "--work-dir", work, "--dry-run")
 		if said := strings.Join(strings.Fields(r.err), " "); r.code != want.code || !strings.Contains(said, want.said) {
@@ -216,11 +216,11 @@ func TestAModelIsPulled(t *testing.T) {
 		}
 	}
 	r := cmdline{t: t}.run("model", "pull", "hf:org/x", "--dry-run", "--json")
-	var found cli.Imported
+	var found app.Imported
 	if err := json.Unmarshal([]byte(r.out), &found); err != nil || found.Source != "hf:org/x@0123" {
 		t.Errorf("%+v, %v", r, err)
 	}
-	if r := (cmdline{t: t, mesh: demoMesh()}).run("model", "pull", "./folder"); r.code != cli.ExitUsage || !strings.Contains(r.err, "hf:ORG/NAME") {
+	if r := (cmdline{t: t, mesh: demoMesh()}).run("model", "pull", "./folder"); r.code != app.ExitUsage || !strings.Contains(r.err, "hf:ORG/NAME") {
 		t.Errorf("%+v", r)
 	}
 }
@@ -238,13 +238,13 @@ func TestAModelInTheBucketIsPulled(t *testing.T) {
 		}
 	}
 	mesh.full = "m.gguf"
-	if r := (cmdline{t: t, mesh: mesh}).run("model", "pull", "s3:one"); r.code != cli.ExitInternal || !strings.Contains(r.err, "download s3:one: ") || !strings.Contains(r.err, "--work-dir") {
+	if r := (cmdline{t: t, mesh: mesh}).run("model", "pull", "s3:one"); r.code != app.ExitInternal || !strings.Contains(r.err, "download s3:one: ") || !strings.Contains(r.err, "--work-dir") {
 		t.Errorf("%+v", r)
 	}
 	if r := (cmdline{t: t, mesh: mesh}).run("model", "pull", "s3:nothing"); r.code == 0 {
 		t.Errorf("%+v", r)
 	}
-	if r := (cmdline{t: t, mesh: mesh}).run("model", "pull", "s3:../x"); r.code != cli.ExitUsage {
+	if r := (cmdline{t: t, mesh: mesh}).run("model", "pull", "s3:../x"); r.code != app.ExitUsage {
 		t.Errorf("%+v", r)
 	}
 }

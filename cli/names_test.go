@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 )
 
 // namesakes returns a mesh with several things of similar names.
@@ -84,7 +84,7 @@ func TestASubmissionCanUseNames(t *testing.T) {
 	if got := m.submitted[0]; got.DatasetID != "ds_00000000000000bb" || !sameJSON(t, string(got.Config), `{"model":"smollm2-135m","training":{"init_adapter":"`+jobID+`"}}`) {
 		t.Errorf("submitted %+v %s", got, got.Config)
 	}
-	if r := (cmdline{t: t, mesh: m}).run("job", "submit", "--dataset", "small.csv", "--model", "smol"); r.code != cli.ExitUsage || !strings.Contains(r.err, "smollm2-360m") {
+	if r := (cmdline{t: t, mesh: m}).run("job", "submit", "--dataset", "small.csv", "--model", "smol"); r.code != app.ExitUsage || !strings.Contains(r.err, "smollm2-360m") {
 		t.Errorf("an ambiguous model: exit code %d, %s", r.code, r.err)
 	}
 }

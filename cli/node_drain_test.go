@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 )
 
 // drainingMesh returns another state of its node on each call.
@@ -68,7 +68,7 @@ func TestDrainSaysThatTheNodeKeepsDraining(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &drainingMesh{fakeMesh: demoMesh()}
 		r := cmdline{t: t, mesh: m}.run("node", "drain", "ws-anna", "--wait", "--timeout", "90s")
-		if r.code != cli.ExitJobFailed || !strings.Contains(r.err, "timed out") || !strings.Contains(r.err, "keeps draining") {
+		if r.code != app.ExitJobFailed || !strings.Contains(r.err, "timed out") || !strings.Contains(r.err, "keeps draining") {
 			t.Errorf("%d %s", r.code, r.err)
 		}
 		if n := strings.Count(r.err, "is draining:"); n < 3 || n > 4 {
@@ -79,7 +79,7 @@ func TestDrainSaysThatTheNodeKeepsDraining(t *testing.T) {
 		time.AfterFunc(5*time.Second, interrupt) // as Ctrl-C does
 		m = &drainingMesh{fakeMesh: demoMesh()}
 		r = cmdline{t: t, mesh: m, ctx: ctx}.run("node", "drain", "ws-anna", "--wait")
-		if r.code != cli.ExitInterrupted || !strings.Contains(r.err, "keeps draining") || !strings.Contains(r.err, "--undo") {
+		if r.code != app.ExitInterrupted || !strings.Contains(r.err, "keeps draining") || !strings.Contains(r.err, "--undo") {
 			t.Errorf("%d %s", r.code, r.err)
 		}
 		if len(m.undo) != 1 || m.undo[0] {
@@ -92,13 +92,13 @@ func TestDrainEndsIfAnotherUserCancelsIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &drainingMesh{fakeMesh: demoMesh(), looks: []func(*api.Node) error{func(n *api.Node) error { n.Drain = false; return nil }}}
 		r := cmdline{t: t, mesh: m}.run("node", "drain", "ws-anna", "--wait")
-		if r.code != cli.ExitRefused || !strings.Contains(r.err, "another user") {
+		if r.code != app.ExitRefused || !strings.Contains(r.err, "another user") {
 			t.Errorf("%d %s", r.code, r.err)
 		}
 	})
 	for _, args := range [][]string{{"--undo", "--wait"}, {"--timeout", "1m"}, {"--wait", "--timeout", "-1s"}} {
 		r := cmdline{t: t, mesh: demoMesh()}.run(append([]string{"node", "drain", "ws-anna"}, args...)...)
-		if r.code != cli.ExitUsage {
+		if r.code != app.ExitUsage {
 			t.Errorf("%v: %d %s", args, r.code, r.err)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 )
 
 const someDataset = "ds_3f2a9c41d07b8e65"
@@ -116,7 +116,7 @@ func TestWrongSubmissionsAreRefusedBeforeAnythingIsSent(t *testing.T) {
 			}
 			r := cmdline{t: t, mesh: m}.run(append(args, c.args...)...)
 			said := strings.Join(strings.Fields(r.err), " ")
-			if r.code != cli.ExitUsage || !strings.Contains(said, c.want) || len(m.submitted)+len(m.uploads) > 0 {
+			if r.code != app.ExitUsage || !strings.Contains(said, c.want) || len(m.submitted)+len(m.uploads) > 0 {
 				t.Errorf("exit code %d, %q; want 2 and %q", r.code, said, c.want)
 			}
 			if strings.Contains(said, "json:") || strings.Contains(said, "open ") || strings.Contains(said, "0x") {
@@ -178,7 +178,7 @@ func TestUpload(t *testing.T) {
 		if r := (cmdline{t: t, mesh: demoMesh()}).run("dataset", "upload", path); strings.Contains(r.err, "\r") || r.code != 0 {
 			t.Errorf("without a terminal: %q", r.err)
 		}
-		r := cmdline{t: t, mesh: demoMesh(), screen: cli.Screen{Terminal: true, Width: 80, Height: 24}}.run("dataset", "upload", path)
+		r := cmdline{t: t, mesh: demoMesh(), screen: app.Screen{Terminal: true, Width: 80, Height: 24}}.run("dataset", "upload", path)
 		if !strings.Contains(r.err, "upload big.csv") || !strings.Contains(r.err, "200 kB of 200 kB") || strings.Contains(r.out, "\r") {
 			t.Errorf("on a terminal: %q", r.err)
 		}
@@ -195,7 +195,7 @@ func TestUpload(t *testing.T) {
 	} {
 		m := demoMesh()
 		r := cmdline{t: t, mesh: m}.run(append([]string{"dataset", "upload"}, args...)...)
-		if r.code != cli.ExitUsage || !strings.Contains(strings.Join(strings.Fields(r.err), " "), strings.TrimSuffix(name, " -n")) || len(m.uploads) > 0 {
+		if r.code != app.ExitUsage || !strings.Contains(strings.Join(strings.Fields(r.err), " "), strings.TrimSuffix(name, " -n")) || len(m.uploads) > 0 {
 			t.Errorf("%v: exit code %d, %q; want %q", args, r.code, r.err, name)
 		}
 	}
@@ -211,7 +211,7 @@ func FuzzSet(f *testing.F) {
 		if r.code == 0 && !json.Valid(m.submitted[0].Config) {
 			t.Fatalf("--set %q makes %q", assignment, m.submitted[0].Config)
 		}
-		if r.code != 0 && r.code != cli.ExitUsage {
+		if r.code != 0 && r.code != app.ExitUsage {
 			t.Fatalf("--set %q ends with %d: %s", assignment, r.code, r.err)
 		}
 	})

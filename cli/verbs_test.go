@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/format"
 )
 
@@ -79,9 +79,9 @@ var lines = map[string][]string{
 }
 
 var codes = map[string]int{
-	"job-watch-failed": cli.ExitJobFailed, "error-not-found": cli.ExitRefused, "error-usage": cli.ExitUsage, "error-no-command": cli.ExitUsage,
-	"error-bad-flag": cli.ExitUsage, "error-bad-state": cli.ExitUsage, "error-no-dataset": cli.ExitUsage, "error-no-artifact": cli.ExitRefused,
-	"error-in-use": cli.ExitRefused, "error-both-flags": cli.ExitUsage,
+	"job-watch-failed": app.ExitJobFailed, "error-not-found": app.ExitRefused, "error-usage": app.ExitUsage, "error-no-command": app.ExitUsage,
+	"error-bad-flag": app.ExitUsage, "error-bad-state": app.ExitUsage, "error-no-dataset": app.ExitUsage, "error-no-artifact": app.ExitRefused,
+	"error-in-use": app.ExitRefused, "error-both-flags": app.ExitUsage,
 }
 
 func TestOutputOfEveryVerb(t *testing.T) {
@@ -104,9 +104,9 @@ func TestColouredOutputHasTheSameText(t *testing.T) {
 		if strings.HasPrefix(name, "job-watch") {
 			continue // another view
 		}
-		plain := cmdline{t: t, mesh: demoMesh(), screen: cli.Screen{Terminal: true, Width: 100, Height: 40}}.run(args...)
+		plain := cmdline{t: t, mesh: demoMesh(), screen: app.Screen{Terminal: true, Width: 100, Height: 40}}.run(args...)
 		narrow(t, name, plain.out, 100)
-		coloured := cmdline{t: t, mesh: demoMesh(), screen: cli.Screen{Terminal: true, Width: 100, Height: 40, Style: format.Style{On: true}}}.run(args...)
+		coloured := cmdline{t: t, mesh: demoMesh(), screen: app.Screen{Terminal: true, Width: 100, Height: 40, Style: format.Style{On: true}}}.run(args...)
 		if got := stripANSI(coloured.out); got != plain.out {
 			t.Errorf("%s: without its colours the output is\n%s\nwant\n%s", name, got, plain.out)
 		}
@@ -116,7 +116,7 @@ func TestColouredOutputHasTheSameText(t *testing.T) {
 // Scripts once got paths with an ellipsis in the middle.
 func TestTablesAreWholeOutsideATerminal(t *testing.T) {
 	for _, name := range []string{"dataset-list", "job-list", "node-list", "artifact-list", "model-list", "model-show"} {
-		r := cmdline{t: t, mesh: demoMesh(), screen: cli.Screen{Width: 40, Height: 24}}.run(lines[name]...)
+		r := cmdline{t: t, mesh: demoMesh(), screen: app.Screen{Width: 40, Height: 24}}.run(lines[name]...)
 		if strings.Contains(r.out, "…") {
 			t.Errorf("%s: the output is cut:\n%s", name, r.out)
 		}
@@ -125,7 +125,7 @@ func TestTablesAreWholeOutsideATerminal(t *testing.T) {
 
 func TestTablesFitNarrowTerminals(t *testing.T) {
 	for _, name := range []string{"dataset-list", "job-list", "model-list"} {
-		r := cmdline{t: t, mesh: demoMesh(), screen: cli.Screen{Terminal: true, Width: 80, Height: 24}}.run(lines[name]...)
+		r := cmdline{t: t, mesh: demoMesh(), screen: app.Screen{Terminal: true, Width: 80, Height: 24}}.run(lines[name]...)
 		narrow(t, name, r.out, 80)
 	}
 }

@@ -8,13 +8,13 @@ import (
 	"testing"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 )
 
 // serverOf is one server. It records the token that it got.
 type serverOf struct {
 	*fakeMesh
-	to cli.Context
+	to app.Context
 }
 
 func (s serverOf) Version(context.Context) (api.Version, error) {
@@ -26,7 +26,7 @@ func (s serverOf) Version(context.Context) (api.Version, error) {
 
 // version once asked only the first of several servers, so that a forgotten one went unnoticed.
 func TestVersionAsksEveryServer(t *testing.T) {
-	l := cmdline{t: t, env: map[string]string{}, connect: func(to cli.Context) (cli.Mesh, error) { return serverOf{demoMesh(), to}, nil }}
+	l := cmdline{t: t, env: map[string]string{}, connect: func(to app.Context) (app.Mesh, error) { return serverOf{demoMesh(), to}, nil }}
 	r := l.run("version", "--server", "http://a,http://down,http://c")
 	for _, want := range []string{"of-http://a", "http://down: no answer", "of-http://c"} {
 		if !strings.Contains(r.out, want) {
@@ -46,11 +46,11 @@ func TestALoginWorksForAllServersOfTheCluster(t *testing.T) {
 		{pinned, "http://other", ""}, // it cannot prove who it is
 		{"tm_id_secret", "https://other", ""},
 	} {
-		if err := cli.SaveContext(filepath.Join(dir, "tunemesh", "context.json"), cli.Context{Server: "https://first", Token: c.saved}); err != nil {
+		if err := app.SaveContext(filepath.Join(dir, "tunemesh", "context.json"), app.Context{Server: "https://first", Token: c.saved}); err != nil {
 			t.Fatal(err)
 		}
-		var got cli.Context
-		l := cmdline{t: t, env: map[string]string{"XDG_CONFIG_HOME": dir}, connect: func(to cli.Context) (cli.Mesh, error) { got = to; return demoMesh(), nil }}
+		var got app.Context
+		l := cmdline{t: t, env: map[string]string{"XDG_CONFIG_HOME": dir}, connect: func(to app.Context) (app.Mesh, error) { got = to; return demoMesh(), nil }}
 		if r := l.run("job", "list", "--server", c.server); r.code != 0 || got.Token != c.want || got.Server != c.server {
 			t.Errorf("%s: exit code %d, the token %q was used for %s, want %q", c.server, r.code, got.Token, got.Server, c.want)
 		}

@@ -17,7 +17,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
+	"github.com/tunemesh/tunemesh/cli/watch"
 )
 
 func TestMain(m *testing.M) {
@@ -55,8 +56,8 @@ func (s *safeBuffer) String() string {
 	return s.b.String()
 }
 
-func fast(out *safeBuffer) cli.WatchOptions {
-	return cli.WatchOptions{Out: out, Poll: 2 * time.Millisecond, Now: func() time.Time { return noon }}
+func fast(out *safeBuffer) watch.Options {
+	return watch.Options{Out: out, Poll: 2 * time.Millisecond, Now: func() time.Time { return noon }}
 }
 
 func TestWatchReturnsTheFinalStateOfTheJob(t *testing.T) {
@@ -68,7 +69,7 @@ func TestWatchReturnsTheFinalStateOfTheJob(t *testing.T) {
 		return nil
 	}
 	var out safeBuffer
-	job, err := cli.Watch(t.Context(), m, jobID, fast(&out))
+	job, err := watch.Job(t.Context(), m, jobID, fast(&out))
 	if err != nil || job.State != api.JobSucceeded {
 		t.Fatalf("%v, %v", job.State, err)
 	}
@@ -92,7 +93,7 @@ func TestWatchWaitsForServersThatGoAway(t *testing.T) {
 		return nil
 	}
 	var out safeBuffer
-	job, err := cli.Watch(t.Context(), m, jobID, fast(&out))
+	job, err := watch.Job(t.Context(), m, jobID, fast(&out))
 	if err != nil || job.State != api.JobSucceeded {
 		t.Fatalf("%v, %v", job.State, err)
 	}
@@ -112,7 +113,7 @@ func TestWatchGivesUpWhereTheServerRefuses(t *testing.T) {
 		return nil
 	}
 	var out safeBuffer
-	_, err := cli.Watch(t.Context(), m, jobID, fast(&out))
+	_, err := watch.Job(t.Context(), m, jobID, fast(&out))
 	var p *api.Problem
 	if !errors.As(err, &p) || p.Status != 401 {
 		t.Errorf("got %v", err)
@@ -134,7 +135,7 @@ func TestWatchingContinuesWhenAJobIsResumed(t *testing.T) {
 		return nil
 	}
 	var out safeBuffer
-	if job, err := cli.Watch(t.Context(), m, jobID, fast(&out)); err != nil || job.State != api.JobSucceeded {
+	if job, err := watch.Job(t.Context(), m, jobID, fast(&out)); err != nil || job.State != api.JobSucceeded {
 		t.Errorf("%v, %v", job.State, err)
 	}
 }
@@ -151,7 +152,7 @@ func TestInterruptingWatchDoesNotStopTheJob(t *testing.T) {
 		return nil
 	}
 	r := cmdline{t: t, mesh: m, ctx: ctx}.run("job", "watch", jobID)
-	if r.code != cli.ExitInterrupted || !strings.Contains(r.err, "The job is still running. Watch it again: tunemesh job watch "+jobID) || m.cancelled != "" {
+	if r.code != app.ExitInterrupted || !strings.Contains(r.err, "The job is still running. Watch it again: tunemesh job watch "+jobID) || m.cancelled != "" {
 		t.Errorf("exit code %d, %q", r.code, r.err)
 	}
 }
@@ -171,8 +172,8 @@ func TestWatchInATerminalDrawsInPlace(t *testing.T) {
 		var out safeBuffer
 		o := fast(&out)
 		o.Poll = 20 * time.Millisecond
-		o.Screen = &cli.Screen{Terminal: true, Width: 80, Height: 24}
-		if _, err := cli.Watch(t.Context(), m, jobID, o); err != nil {
+		o.Screen = &app.Screen{Terminal: true, Width: 80, Height: 24}
+		if _, err := watch.Job(t.Context(), m, jobID, o); err != nil {
 			t.Fatal(err)
 		}
 		got := out.String()
@@ -232,7 +233,7 @@ func TestWatchAsJSON(t *testing.T) {
 }
 
 func TestSubmitAndWatch(t *testing.T) {
-	for id, want := range map[string]int{jobID: 0, failedID: cli.ExitJobFailed} {
+	for id, want := range map[string]int{jobID: 0, failedID: app.ExitJobFailed} {
 		m := demoMesh()
 		for i := range m.jobs {
 			if m.jobs[i].ID == id {

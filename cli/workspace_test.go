@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 )
 
 func vision() api.WorkspaceInfo {
@@ -49,7 +49,7 @@ func TestSizesOfAQuota(t *testing.T) {
 	for size, want := range map[string]string{"500GB": "500 GB", "1.5 TB": "1.5 TB", "2GiB": "2.1 GB", "0": "", "12": "12 B", "many": "invalid", "5XB": "invalid", "-1GB": "invalid", "": "invalid"} {
 		r := cmdline{t: t, mesh: demoMesh()}.run("workspace", "quota", "vision", "--storage", size)
 		switch {
-		case want == "invalid" && r.code != cli.ExitUsage:
+		case want == "invalid" && r.code != app.ExitUsage:
 			t.Errorf("%q is accepted: %s", size, r.out)
 		case want == "" && strings.Contains(r.out, "GB of"):
 			t.Errorf("%q is a limit: %s", size, r.out)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/trainer/inference"
 	"github.com/tunemesh/tunemesh/trainer/inference/inferencepb"
 	"github.com/tunemesh/tunemesh/trainer/lm/memory"
@@ -12,12 +12,12 @@ import (
 )
 
 // loadModel implements `chat` with the trainer's inference service, without its network part.
-func loadModel(ctx context.Context, r cli.LoadRequest) ([]cli.Talker, error) {
+func loadModel(ctx context.Context, r app.LoadRequest) ([]app.Talker, error) {
 	files := []tuned.Files{{Base: r.Base, Adapter: r.Adapter, Full: r.Full}}
 	if r.WithBase {
 		files = append(files, tuned.Files{Base: r.Base})
 	}
-	var out []cli.Talker
+	var out []app.Talker
 	var first *inference.Loaded
 	for _, f := range files {
 		l, err := openModel(r, f)
@@ -40,7 +40,7 @@ func loadModel(ctx context.Context, r cli.LoadRequest) ([]cli.Talker, error) {
 	return out, nil
 }
 
-func openModel(r cli.LoadRequest, f tuned.Files) (*inference.Loaded, error) {
+func openModel(r app.LoadRequest, f tuned.Files) (*inference.Loaded, error) {
 	if err := inference.CheckFolders(f); err != nil {
 		return nil, usageError(err)
 	}
@@ -68,18 +68,18 @@ func (t *talker) Close() error {
 	return t.model.Close()
 }
 
-func (t *talker) Answer(ctx context.Context, q cli.Conversation, piece func(string)) (cli.Answer, error) {
+func (t *talker) Answer(ctx context.Context, q app.Conversation, piece func(string)) (app.Answer, error) {
 	in := &inferencepb.GenerateRequest{MaxTokens: int32(q.MaxTokens), Temperature: q.Temperature}
 	for _, m := range q.Messages {
 		in.Messages = append(in.Messages, &inferencepb.Message{Role: m.Role, Content: m.Content})
 	}
-	var out cli.Answer
+	var out app.Answer
 	in.Messages, out.Forgotten = t.fit(in)
 	end, err := t.server.Answer(ctx, in, piece)
 	var call *inference.CallError
 	switch {
 	case errors.As(err, &call) && errors.Is(err, inference.ErrInvalid):
-		return out, cli.Invalid("", "%s", call.Message)
+		return out, app.Invalid("", "%s", call.Message)
 	case err != nil:
 		return out, err
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/settings"
 	"github.com/tunemesh/tunemesh/cli/table"
@@ -69,7 +69,7 @@ flag, environment, file or default.`,
 			flags := args[len(names):]
 			if pid != 0 {
 				if len(args) > 0 {
-					return cli.Invalid("leave out the name and the flags", "--pid already names the service")
+					return app.Invalid("leave out the name and the flags", "--pid already names the service")
 				}
 				var err error
 				if names, flags, environ, err = running(pid); err != nil {
@@ -78,9 +78,9 @@ flag, environment, file or default.`,
 			}
 			switch {
 			case len(names) > 1 || len(names) == 0 && len(flags) > 0:
-				return cli.Invalid("run `tunemesh config show nodeagent`", "want the name of one service")
+				return app.Invalid("run `tunemesh config show nodeagent`", "want the name of one service")
 			case len(names) == 1 && !slices.Contains(all.names(), names[0]):
-				return cli.Invalid("choose one of "+strings.Join(all.names(), ", "), "there is no service %q", names[0])
+				return app.Invalid("choose one of "+strings.Join(all.names(), ", "), "there is no service %q", names[0])
 			case len(names) == 0:
 				names = all.names()
 			}
@@ -90,7 +90,7 @@ flag, environment, file or default.`,
 					continue
 				}
 				if err := s.Flags.Parse(flags); err != nil {
-					return cli.Invalid("see `tunemesh "+s.Name+" --help`", "%v", err)
+					return app.Invalid("see `tunemesh "+s.Name+" --help`", "%v", err)
 				}
 				applied, err := all.apply(s.Name, environ)
 				if err != nil {
@@ -130,10 +130,10 @@ func running(pid int) (service, flags, environ []string, err error) {
 	}
 	argv, environ := read("cmdline"), read("environ")
 	if err != nil {
-		return nil, nil, nil, cli.Invalid("check the number, and run the command as root or as the user of the service", "cannot read the settings of process %d", pid)
+		return nil, nil, nil, app.Invalid("check the number, and run the command as root or as the user of the service", "cannot read the settings of process %d", pid)
 	}
 	if len(argv) < 2 {
-		return nil, nil, nil, cli.Invalid("name the process of `tunemesh controlplane`, `nodeagent` or `dev`", "process %d is no service of Tunemesh", pid)
+		return nil, nil, nil, app.Invalid("name the process of `tunemesh controlplane`, `nodeagent` or `dev`", "process %d is no service of Tunemesh", pid)
 	}
 	return argv[1:2], argv[2:], environ, nil
 }
@@ -172,7 +172,7 @@ until you edit it.`,
 					}
 				}
 			}
-			return cli.Invalid("choose one of "+strings.Join(all.names(), ", "), "want the name of one service")
+			return app.Invalid("choose one of "+strings.Join(all.names(), ", "), "want the name of one service")
 		},
 	}
 }

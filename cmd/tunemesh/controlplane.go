@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/settings"
 	"github.com/tunemesh/tunemesh/controlplane"
 	"github.com/tunemesh/tunemesh/controlplane/artifacts"
@@ -162,11 +162,11 @@ func runControlPlane(cmd *cobra.Command, c localConfig, f *serverFlags) error {
 func openServer(ctx context.Context, c controlplane.Config) (*controlplane.Server, error) {
 	server, err := controlplane.Open(ctx, c)
 	if errors.Is(err, controlplane.ErrInUse) {
-		return nil, cli.Invalid("use that one, stop it, or choose another folder with --data-dir", "another server runs in the folder %s", c.Dir)
+		return nil, app.Invalid("use that one, stop it, or choose another folder with --data-dir", "another server runs in the folder %s", c.Dir)
 	}
 	var file *fs.PathError
 	if errors.As(err, &file) && errors.Is(file, fs.ErrPermission) {
-		return nil, cli.Invalid("run the command as root, or choose a folder of your own with --data-dir", "%v", err)
+		return nil, app.Invalid("run the command as root, or choose a folder of your own with --data-dir", "%v", err)
 	}
 	return server, err
 }

@@ -16,7 +16,9 @@ import (
 	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/summary"
+	"github.com/tunemesh/tunemesh/cli/watch"
 	"github.com/tunemesh/tunemesh/examples"
 )
 
@@ -94,7 +96,7 @@ func runDemo(cmd *cobra.Command, keep string, sets []string) (err error) {
 		return errors.New("find the demo's job: there is none")
 	}
 	fmt.Fprintf(out, "\n$ tunemesh job watch %s\n", jobs[0].ID)
-	job, err := cli.Watch(ctx, mesh, jobs[0].ID, cli.WatchOptions{Out: out, Hint: "Ctrl-C stops the demo"})
+	job, err := watch.Job(ctx, mesh, jobs[0].ID, watch.Options{Out: out, Hint: "Ctrl-C stops the demo"})
 	if err != nil {
 		return err
 	}
@@ -125,7 +127,7 @@ func runDemo(cmd *cobra.Command, keep string, sets []string) (err error) {
 // runCommand runs a client command in this process.
 func runCommand(ctx context.Context, parent *cobra.Command, environment map[string]string, args []string) error {
 	root := &cobra.Command{Use: "tunemesh", SilenceErrors: true, SilenceUsage: true}
-	root.AddCommand(cli.Commands(cli.Options{Version: build(), Getenv: func(key string) string {
+	root.AddCommand(cli.Commands(app.Options{Version: build(), Getenv: func(key string) string {
 		if v, ok := environment[key]; ok {
 			return v
 		}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/client"
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/examples"
 	"github.com/tunemesh/tunemesh/internal/atomicfile"
 	"github.com/tunemesh/tunemesh/nodeagent/capability"
@@ -112,10 +112,10 @@ func runDev(cmd *cobra.Command, c localConfig) error {
 		fmt.Fprintf(out, "  GPU       To train on the %s, run: tunemesh engine install peft\n", gpu)
 	}
 	flag := ""
-	path, pathErr := cli.ContextPath(nil)
+	path, pathErr := app.ContextPath(nil)
 	dir, dirErr := filepath.Abs(c.dir)
 	if err = errors.Join(pathErr, dirErr, err); err == nil {
-		flag, err = saveLogin(out, path, cli.Context{Server: l.server.URL(), Token: token, Dev: dir})
+		flag, err = saveLogin(out, path, app.Context{Server: l.server.URL(), Token: token, Dev: dir})
 	}
 	if err != nil {
 		slog.Warn("cannot save the login", "err", err)
@@ -131,7 +131,7 @@ func runDev(cmd *cobra.Command, c localConfig) error {
 	fmt.Fprintln(out, "\nStopping: running stages save a checkpoint. Ctrl-C again stops them at once.")
 	err = l.Close()
 	if pathErr == nil && dirErr == nil {
-		err = errors.Join(err, cli.LeaveContext(path, dir))
+		err = errors.Join(err, app.LeaveContext(path, dir))
 	}
 	return err
 }
@@ -144,8 +144,8 @@ func signInLink(ctx context.Context, server, token string) (string, error) {
 
 // saveLogin saves the login for this mesh and says how to use it. It returns the flag that commands
 // need if they use another mesh by default.
-func saveLogin(out io.Writer, path string, login cli.Context) (flag string, err error) {
-	current, err := cli.AddContext(path, login)
+func saveLogin(out io.Writer, path string, login app.Context) (flag string, err error) {
+	current, err := app.AddContext(path, login)
 	if err != nil {
 		return "", err
 	}

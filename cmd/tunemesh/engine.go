@@ -17,7 +17,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/nodeagent/capability"
 	"github.com/tunemesh/tunemesh/trainer/engine"
 	"github.com/tunemesh/tunemesh/trainer/engine/peft/install"
@@ -151,7 +151,7 @@ With --json: the manifest of the environment. Progress goes to standard error.`,
 			o.Progress = func(line string) { fmt.Fprintf(out, "%5.0f s  %s\n", time.Since(started).Seconds(), line) }
 			m, err := install.Install(cmd.Context(), o)
 			if errors.Is(err, context.Canceled) || cmd.Context().Err() != nil {
-				return exitError{cli.ExitInterrupted, errors.New("interrupted; run the same command again to continue")}
+				return exitError{app.ExitInterrupted, errors.New("interrupted; run the same command again to continue")}
 			}
 			if err != nil {
 				return usageError(err)
@@ -191,7 +191,7 @@ func packageFlags(f *pflag.FlagSet, o *install.Options) {
 func knownBuild(name string) error {
 	builds := append([]string{"auto"}, contract.TorchBuilds()...)
 	if !slices.Contains(builds, name) {
-		return cli.Invalid("choose one of "+strings.Join(builds, ", "), "unknown --accelerator %q", name)
+		return app.Invalid("choose one of "+strings.Join(builds, ", "), "unknown --accelerator %q", name)
 	}
 	return nil
 }
@@ -211,7 +211,7 @@ have an older NVIDIA driver or card, add --accelerator cuda12.`,
   tunemesh engine download peft ./wheels --python python3.12 --accelerator cuda12`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 2 || args[0] != engine.PEFT {
-				return cli.Invalid("run `tunemesh engine download peft FOLDER`", "want the name of the engine and a folder")
+				return app.Invalid("run `tunemesh engine download peft FOLDER`", "want the name of the engine and a folder")
 			}
 			return nil
 		},
@@ -224,7 +224,7 @@ have an older NVIDIA driver or card, add --accelerator cuda12.`,
 			o.Progress = func(line string) { fmt.Fprintln(out, line) }
 			python, err := install.Download(cmd.Context(), args[1], o)
 			if cmd.Context().Err() != nil {
-				return exitError{cli.ExitInterrupted, errors.New("interrupted")}
+				return exitError{app.ExitInterrupted, errors.New("interrupted")}
 			}
 			if err != nil {
 				return usageError(err)
@@ -267,9 +267,9 @@ func engineArg(cmd *cobra.Command, args []string) error {
 	hint := fmt.Sprintf("run `%s peft`; the engine native is always available", cmd.CommandPath())
 	switch {
 	case len(args) != 1:
-		return cli.Invalid(hint, "want the name of one engine")
+		return app.Invalid(hint, "want the name of one engine")
 	case args[0] != engine.PEFT:
-		return cli.Invalid(hint, "cannot %s engine %q", cmd.Name(), args[0])
+		return app.Invalid(hint, "cannot %s engine %q", cmd.Name(), args[0])
 	}
 	return nil
 }

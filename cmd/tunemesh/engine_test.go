@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 )
 
 // Errors of the engine commands are usage errors with a hint.
@@ -24,7 +24,7 @@ func TestErrorsOfEngineCommandsHaveAHint(t *testing.T) {
 	} {
 		args := append([]string{"engine"}, strings.Fields(c.args)...)
 		args = append(args, "--data-dir", t.TempDir())
-		if r := line(t.Context(), args...); r.code != cli.ExitUsage || !strings.Contains(r.err, c.want) {
+		if r := line(t.Context(), args...); r.code != app.ExitUsage || !strings.Contains(r.err, c.want) {
 			t.Errorf("%s: exit code %d, %s; want %q", c.args, r.code, r.err, c.want)
 		}
 		if c.args == "remove peft" {
@@ -36,7 +36,7 @@ func TestErrorsOfEngineCommandsHaveAHint(t *testing.T) {
 		if i := strings.Index(said, "{"); i > 0 { // after the lines of progress
 			said = said[i:]
 		}
-		if err := json.Unmarshal([]byte(said), &p); err != nil || p.Title == "" || r.code != cli.ExitUsage || r.out != "" {
+		if err := json.Unmarshal([]byte(said), &p); err != nil || p.Title == "" || r.code != app.ExitUsage || r.out != "" {
 			t.Errorf("%s --json: exit code %d, %s", c.args, r.code, r.err)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api/contract"
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/trainer/engine"
 	"github.com/tunemesh/tunemesh/trainer/engine/peft/verify"
 )
@@ -37,10 +37,10 @@ With --json: the report. Progress goes to standard error.`,
 		ValidArgs: []string{engine.PEFT},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if _, known := verify.Shapes[shape]; !known && shape != "none" {
-				return cli.Invalid("choose 135m, 1b or none", "unknown --shape %q", shape)
+				return app.Invalid("choose 135m, 1b or none", "unknown --shape %q", shape)
 			}
 			if !slices.Contains([]string{"all", "cpu", "cuda", "mps"}, device) {
-				return cli.Invalid("choose all, cpu, cuda or mps", "unknown --device %q", device)
+				return app.Invalid("choose all, cpu, cuda or mps", "unknown --device %q", device)
 			}
 			folders := contract.EngineFolders(dataDir)
 			if dataDir != "" { // search only this folder
@@ -54,7 +54,7 @@ With --json: the report. Progress goes to standard error.`,
 			}
 			m, err := contract.FindEngine(folders, engine.PEFT)
 			if errors.Is(err, contract.ErrNoEngine) {
-				return cli.Invalid("install it with `tunemesh engine install peft`, or set --data-dir to the folder of another agent", "the engine peft is not installed")
+				return app.Invalid("install it with `tunemesh engine install peft`, or set --data-dir to the folder of another agent", "the engine peft is not installed")
 			}
 			if err != nil {
 				return fmt.Errorf("engine verify: peft: %w", err)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 )
 
 // newHealth is for containers, whose image contains no other program that could ask.
@@ -35,11 +35,11 @@ address of its metrics.`,
 			}
 			resp, err := (&http.Client{Transport: transport, Timeout: 5 * time.Second}).Do(req)
 			if err != nil {
-				return cli.Unreachable("see the log of the service", "%s does not answer: %v", url, err)
+				return app.Unreachable("see the log of the service", "%s does not answer: %v", url, err)
 			}
 			defer resp.Body.Close()
 			if resp.StatusCode != http.StatusOK {
-				return cli.Unreachable("see the log of the service", "%s is not ready: %s", url, resp.Status)
+				return app.Unreachable("see the log of the service", "%s is not ready: %s", url, resp.Status)
 			}
 			return nil
 		},

@@ -12,7 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api/contract"
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
+	"github.com/tunemesh/tunemesh/cli/talk"
 	"github.com/tunemesh/tunemesh/trainer/inference"
 	"github.com/tunemesh/tunemesh/trainer/lm/memory"
 	"github.com/tunemesh/tunemesh/trainer/lm/template"
@@ -37,7 +38,7 @@ type serveFlags struct {
 	addr, name, template, precision string
 	keyFile                         string
 	limits                          inference.Limits
-	finder                          *cli.ModelFinder
+	finder                          *talk.ModelFinder
 }
 
 func newInferenceServe() *cobra.Command {
@@ -58,7 +59,7 @@ it where your own "inference generate" and "inference show" find it.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return s.run(cmd, args) },
 	}
-	s.finder = cli.NewModelFinder(cli.Options{Version: build()}, cmd)
+	s.finder = talk.NewModelFinder(app.Options{Version: build()}, cmd)
 	f := cmd.Flags()
 	f.StringVar(&s.files.Base, "model", "", "`FOLDER` of the base model in Hugging Face format")
 	f.StringVar(&s.files.Adapter, "adapter", "", "`FOLDER` of a LoRA adapter in PEFT format")
@@ -78,19 +79,19 @@ func (s *serveFlags) check(args []string) error {
 	templates := template.Names()
 	switch {
 	case len(args) == 0 && s.files.Base == "":
-		return cli.Invalid("run `tunemesh inference serve` with the id of a job, the name of a base model, or a folder", "missing JOB, MODEL or FOLDER")
+		return app.Invalid("run `tunemesh inference serve` with the id of a job, the name of a base model, or a folder", "missing JOB, MODEL or FOLDER")
 	case len(args) > 0 && s.files != (tuned.Files{}):
-		return cli.Invalid("use either the argument or the flags", "%s cannot be combined with --model, --adapter or --full", args[0])
+		return app.Invalid("use either the argument or the flags", "%s cannot be combined with --model, --adapter or --full", args[0])
 	case s.files.Adapter != "" && s.files.Full != "":
-		return cli.Invalid("a fully fine-tuned model has no adapter: use only one of the flags", "--adapter cannot be combined with --full")
+		return app.Invalid("a fully fine-tuned model has no adapter: use only one of the flags", "--adapter cannot be combined with --full")
 	case s.limits.Concurrent < 1:
-		return cli.Invalid("the default is 4; each request needs additional memory", "invalid --concurrent %d: want 1 or more", s.limits.Concurrent)
+		return app.Invalid("the default is 4; each request needs additional memory", "invalid --concurrent %d: want 1 or more", s.limits.Concurrent)
 	case s.limits.Waiting < 1:
-		return cli.Invalid("the default is 64", "invalid --waiting %d: want 1 or more", s.limits.Waiting)
+		return app.Invalid("the default is 64", "invalid --waiting %d: want 1 or more", s.limits.Waiting)
 	case !slices.Contains(contract.ServedPrecisions, s.precision):
-		return cli.Invalid("choose one of "+strings.Join(contract.ServedPrecisions, ", "), "unknown --precision %q", s.precision)
+		return app.Invalid("choose one of "+strings.Join(contract.ServedPrecisions, ", "), "unknown --precision %q", s.precision)
 	case s.template != "" && s.template != "auto" && !slices.Contains(templates, s.template):
-		return cli.Invalid("choose one of auto, "+strings.Join(templates, ", "), "unknown --template %q", s.template)
+		return app.Invalid("choose one of auto, "+strings.Join(templates, ", "), "unknown --template %q", s.template)
 	}
 	return nil
 }
@@ -119,7 +120,7 @@ func (s *serveFlags) run(cmd *cobra.Command, args []string) error {
 	if err := s.find(cmd, args); err != nil {
 		return err
 	}
-	l, err := cli.Listen("--addr", s.addr)
+	l, err := app.Listen("--addr", s.addr)
 	if err != nil {
 		return err
 	}

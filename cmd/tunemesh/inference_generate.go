@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api/contract"
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/internal/human"
 	"github.com/tunemesh/tunemesh/trainer/inference"
 	"github.com/tunemesh/tunemesh/trainer/inference/inferencepb"
@@ -37,7 +37,7 @@ With --json: an object with the text, the finish reason, token counts and times.
 		Example: `  tunemesh inference generate "Why is the sky blue?"
   tunemesh inference generate --raw --max-tokens 20 "Once upon a time"
   tunemesh inference generate --json --temperature 0.7 --seed 1 "Hello"`,
-		Args: cli.ExactArgs("TEXT"),
+		Args: app.ExactArgs("TEXT"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if a.raw {
 				a.in.Prompt = args[0]
@@ -78,20 +78,20 @@ func (a *generateFlags) check() error {
 	const hint = "see `tunemesh inference generate --help`"
 	switch {
 	case a.in.MaxTokens < 1:
-		return cli.Invalid(hint, "invalid --max-tokens %d: want 1 or more", a.in.MaxTokens)
+		return app.Invalid(hint, "invalid --max-tokens %d: want 1 or more", a.in.MaxTokens)
 	case !(a.in.TopP > 0):
-		return cli.Invalid(hint, "invalid --top-p %v: want more than 0, at most 1", a.in.TopP)
+		return app.Invalid(hint, "invalid --top-p %v: want more than 0, at most 1", a.in.TopP)
 	case a.raw && a.system != "":
-		return cli.Invalid("use only one of the flags", "--raw cannot be combined with --system")
+		return app.Invalid("use only one of the flags", "--raw cannot be combined with --system")
 	}
 	var fault contract.FieldError
 	switch err := inference.Check(&a.in); {
 	case !errors.As(err, &fault):
 		return err
 	case fault.Field == "prompt", fault.Field == "messages":
-		return cli.Invalid("", "the text %s", fault.Message)
+		return app.Invalid("", "the text %s", fault.Message)
 	}
-	return cli.Invalid(hint, "--%s %s", strings.ReplaceAll(fault.Field, "_", "-"), fault.Message)
+	return app.Invalid(hint, "--%s %s", strings.ReplaceAll(fault.Field, "_", "-"), fault.Message)
 }
 
 // generate prints the answer of a service as it arrives.
@@ -130,7 +130,7 @@ func (a *generateFlags) generate(ctx context.Context, out, note io.Writer) error
 // are resolved later.
 func dialService(addr, keyFile string) (*inference.Client, error) {
 	if _, port, err := net.SplitHostPort(addr); err != nil || port == "" {
-		return nil, cli.Invalid("write the address as HOST:PORT, such as 127.0.0.1:8001; `tunemesh inference serve` prints it", "invalid --addr %q", addr)
+		return nil, app.Invalid("write the address as HOST:PORT, such as 127.0.0.1:8001; `tunemesh inference serve` prints it", "invalid --addr %q", addr)
 	}
 	key, err := clientKey(keyFile, addr)
 	if err != nil {
@@ -147,21 +147,21 @@ func serviceError(ctx context.Context, addr string, err error) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case errors.Is(err, inference.ErrNoAnswer) && !listens(ctx, addr):
-		return cli.Unreachable(start, "no service is running at %s", addr)
+		return app.Unreachable(start, "no service is running at %s", addr)
 	case errors.Is(err, inference.ErrNoAnswer):
-		return cli.Unreachable("if the service is still loading a large model, try again later; otherwise "+start, "the program at %s does not respond like an inference service", addr)
+		return app.Unreachable("if the service is still loading a large model, try again later; otherwise "+start, "the program at %s does not respond like an inference service", addr)
 	case errors.Is(err, inference.ErrNoService):
-		return cli.Unreachable(start, "the program at %s is not an inference service", addr)
+		return app.Unreachable(start, "the program at %s is not an inference service", addr)
 	case errors.Is(err, inference.ErrWrongKey):
-		return cli.Refused("name the file with its key: --key-file FILE", "the service at %s refused the request: the key is missing or wrong", addr)
+		return app.Refused("name the file with its key: --key-file FILE", "the service at %s refused the request: the key is missing or wrong", addr)
 	case errors.Is(err, inference.ErrStopped):
-		return cli.Unreachable("try again after it has restarted, or use another replica", "the service at %s is shutting down", addr)
+		return app.Unreachable("try again after it has restarted, or use another replica", "the service at %s is shutting down", addr)
 	case errors.Is(err, inference.ErrBroken):
-		return cli.Unreachable("try again, or use another replica", "the service at %s closed the connection before the answer was complete", addr)
+		return app.Unreachable("try again, or use another replica", "the service at %s closed the connection before the answer was complete", addr)
 	case errors.Is(err, inference.ErrBusy):
-		return cli.Refused("try again later, or use another replica", "the service at %s has too many waiting requests", addr)
+		return app.Refused("try again later, or use another replica", "the service at %s has too many waiting requests", addr)
 	case errors.As(err, &call) && errors.Is(err, inference.ErrInvalid):
-		return cli.Refused("see the model's limits with `tunemesh inference show`", "%s", call.Message)
+		return app.Refused("see the model's limits with `tunemesh inference show`", "%s", call.Message)
 	case errors.As(err, &call):
 		return fmt.Errorf("the service at %s failed: %s", addr, call.Message)
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/internal/atomicfile"
 	"github.com/tunemesh/tunemesh/trainer/inference"
 )
@@ -25,7 +25,7 @@ func newInferenceKey() *cobra.Command {
 stage of kind inference needs it as inference.key_sha256 to serve gRPC. Its clients
 name the file with --key-file.`,
 		Example: `  tunemesh inference key replicas.key`,
-		Args:    cli.ExactArgs("FILE"),
+		Args:    app.ExactArgs("FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			key, err := ensureKey(args[0])
 			if err == nil {
@@ -50,7 +50,7 @@ func serviceKey(file, addr string) (key, path string, err error) {
 		key, err = newKey(path)
 	}
 	if err != nil {
-		return "", "", cli.Invalid("name another place with --key-file FILE", "cannot save the key of the service: %v", err)
+		return "", "", app.Invalid("name another place with --key-file FILE", "cannot save the key of the service: %v", err)
 	}
 	return key, path, nil
 }
@@ -72,7 +72,7 @@ func clientKey(file, addr string) (string, error) {
 // ownKeyFile returns the file for the key of a service at addr. Each address has its own, so that a key
 // is never sent to another service. It lies beside the login, where stages cannot read.
 func ownKeyFile(addr string) (string, error) {
-	login, err := cli.ContextPath(nil)
+	login, err := app.ContextPath(nil)
 	if err != nil {
 		return "", err
 	}
@@ -92,7 +92,7 @@ func ensureKey(path string) (string, error) {
 	}
 	key, err := newKey(path)
 	if err != nil {
-		return "", cli.Invalid("name a file in a folder that you can write to", "cannot save the key: %v", err)
+		return "", app.Invalid("name a file in a folder that you can write to", "cannot save the key: %v", err)
 	}
 	return key, nil
 }
@@ -106,11 +106,11 @@ func readKey(path string) (string, error) {
 	const hint = "--key-file takes a file from `tunemesh inference key` or `tunemesh inference serve`"
 	data, err := os.ReadFile(path)
 	if err != nil {
-		return "", cli.Invalid(hint, "cannot read the key: %v", err)
+		return "", app.Invalid(hint, "cannot read the key: %v", err)
 	}
 	key := strings.TrimSpace(string(data))
 	if len(key) < inference.MinKeyLength || strings.ContainsFunc(key, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return "", cli.Invalid(hint, "%s has no key: want %d or more ASCII characters without spaces", path, inference.MinKeyLength)
+		return "", app.Invalid(hint, "%s has no key: want %d or more ASCII characters without spaces", path, inference.MinKeyLength)
 	}
 	return key, nil
 }

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/trainer/bundled"
 	"github.com/tunemesh/tunemesh/trainer/lm/adapter"
 )
@@ -31,7 +31,7 @@ func line(ctx context.Context, args ...string) ran {
 	root := newRoot()
 	root.SetOut(&out)
 	root.SetErr(&said)
-	code := cli.Run(ctx, root, args, &said)
+	code := app.Run(ctx, root, args, &said)
 	return ran{code, out.String(), strings.Join(strings.Fields(said.String()), " ")}
 }
 
@@ -106,7 +106,7 @@ func TestUsageErrorsOfInferenceServeAreExplained(t *testing.T) {
 	} {
 		// The last --addr counts. The other cases use any free port.
 		args := append([]string{"inference", "serve", "--addr", "127.0.0.1:0"}, strings.Fields(c.args)...)
-		if r := line(t.Context(), args...); r.code != cli.ExitUsage || !strings.Contains(r.err, c.want) || strings.Contains(r.err, "train it again") {
+		if r := line(t.Context(), args...); r.code != app.ExitUsage || !strings.Contains(r.err, c.want) || strings.Contains(r.err, "train it again") {
 			t.Errorf("%s: exit code %d, %s; want %q", c.args, r.code, r.err, c.want)
 		}
 	}
@@ -123,7 +123,7 @@ func served(t *testing.T, more ...string) (addr string) {
 	ctx, interrupt := context.WithCancel(context.Background())
 	ended := make(chan int, 1)
 	go func() {
-		ended <- cli.Run(ctx, root, append([]string{"inference", "serve", "--model", miniFolder(t), "--addr", "127.0.0.1:0"}, more...), &out)
+		ended <- app.Run(ctx, root, append([]string{"inference", "serve", "--model", miniFolder(t), "--addr", "127.0.0.1:0"}, more...), &out)
 	}()
 	t.Cleanup(func() {
 		interrupt()
@@ -169,21 +169,21 @@ func TestAnInvalidGenerateRequestIsExplained(t *testing.T) {
 		code int
 		want string
 	}{
-		{[]string{}, cli.ExitUsage, "missing TEXT"},
-		{[]string{"a", "b"}, cli.ExitUsage, "unexpected argument \"b\""},
-		{[]string{"a", "--max-tokens", "-5"}, cli.ExitUsage, "invalid --max-tokens -5: want 1 or more"},
-		{[]string{"a", "--max-tokens", "many"}, cli.ExitUsage, "many"},
-		{[]string{"a", "--temperature", "-1"}, cli.ExitUsage, "--temperature is -1, want 0 to 100"},
-		{[]string{"a", "--top-p", "0"}, cli.ExitUsage, "invalid --top-p 0: want more than 0"},
-		{[]string{"a", "--top-k", "-1"}, cli.ExitUsage, "--top-k is -1"},
-		{[]string{"a", "--stop", ""}, cli.ExitUsage, "--stop has an empty string"},
-		{[]string{"a", "--raw", "--system", "b"}, cli.ExitUsage, "--raw cannot be combined with --system"},
-		{[]string{"a\xffb"}, cli.ExitUsage, "the text is not valid UTF-8: the first invalid byte is at offset 1"},
-		{[]string{"a", "--system", "\xff"}, cli.ExitUsage, "the text is not valid UTF-8"},
-		{[]string{"a", "--addr", "nonsense"}, cli.ExitUsage, `invalid --addr "nonsense"`},
-		{[]string{"a", "--addr", "127.0.0.1:1"}, cli.ExitUnreachable, "no service is running at 127.0.0.1:1"},
-		{[]string{strings.Repeat("long ", 600)}, cli.ExitRefused, "has only 512, including the answer: shorten the prompt by"},
-		{[]string{"", "--raw"}, cli.ExitRefused, "the prompt is empty"},
+		{[]string{}, app.ExitUsage, "missing TEXT"},
+		{[]string{"a", "b"}, app.ExitUsage, "unexpected argument \"b\""},
+		{[]string{"a", "--max-tokens", "-5"}, app.ExitUsage, "invalid --max-tokens -5: want 1 or more"},
+		{[]string{"a", "--max-tokens", "many"}, app.ExitUsage, "many"},
+		{[]string{"a", "--temperature", "-1"}, app.ExitUsage, "--temperature is -1, want 0 to 100"},
+		{[]string{"a", "--top-p", "0"}, app.ExitUsage, "invalid --top-p 0: want more than 0"},
+		{[]string{"a", "--top-k", "-1"}, app.ExitUsage, "--top-k is -1"},
+		{[]string{"a", "--stop", ""}, app.ExitUsage, "--stop has an empty string"},
+		{[]string{"a", "--raw", "--system", "b"}, app.ExitUsage, "--raw cannot be combined with --system"},
+		{[]string{"a\xffb"}, app.ExitUsage, "the text is not valid UTF-8: the first invalid byte is at offset 1"},
+		{[]string{"a", "--system", "\xff"}, app.ExitUsage, "the text is not valid UTF-8"},
+		{[]string{"a", "--addr", "nonsense"}, app.ExitUsage, `invalid --addr "nonsense"`},
+		{[]string{"a", "--addr", "127.0.0.1:1"}, app.ExitUnreachable, "no service is running at 127.0.0.1:1"},
+		{[]string{strings.Repeat("long ", 600)}, app.ExitRefused, "has only 512, including the answer: shorten the prompt by"},
+		{[]string{"", "--raw"}, app.ExitRefused, "the prompt is empty"},
 	} {
 		for _, asJSON := range []bool{false, true} {
 			args := append([]string{"inference", "generate", "--addr", addr}, c.args...)
@@ -205,7 +205,7 @@ func TestAnInvalidGenerateRequestIsExplained(t *testing.T) {
 	}
 	ctx, interrupt := context.WithCancel(t.Context())
 	interrupt()
-	if r := line(ctx, "inference", "generate", "--addr", addr, "my printer"); r.code != cli.ExitInterrupted || r.err != "Error: interrupted" {
+	if r := line(ctx, "inference", "generate", "--addr", addr, "my printer"); r.code != app.ExitInterrupted || r.err != "Error: interrupted" {
 		t.Errorf("after Ctrl-C: exit code %d, %s", r.code, r.err)
 	}
 }
@@ -229,7 +229,7 @@ func TestAServiceOtherThanTunemeshIsReportedAsSuch(t *testing.T) {
 	})
 	t.Cleanup(func() { l.Close(); all.Wait() })
 	for _, verb := range [][]string{{"show"}, {"generate", "hello"}} {
-		if r := line(t.Context(), append([]string{"inference", verb[0], "--addr", l.Addr().String()}, verb[1:]...)...); r.code != cli.ExitUnreachable || !strings.Contains(r.err, "does not respond like an inference service") {
+		if r := line(t.Context(), append([]string{"inference", verb[0], "--addr", l.Addr().String()}, verb[1:]...)...); r.code != app.ExitUnreachable || !strings.Contains(r.err, "does not respond like an inference service") {
 			t.Errorf("%v: exit code %d, %s", verb, r.code, r.err)
 		}
 	}
@@ -271,7 +271,7 @@ func TestEveryCommandReportsUsageErrorsTheSameWay(t *testing.T) {
 		wrong := append(verb, "--no-such-flag", "--json")
 		r := line(t.Context(), wrong...)
 		var p struct{ Title string }
-		if err := json.Unmarshal([]byte(r.err), &p); err != nil || r.code != cli.ExitUsage || !strings.Contains(p.Title, "unknown flag") {
+		if err := json.Unmarshal([]byte(r.err), &p); err != nil || r.code != app.ExitUsage || !strings.Contains(p.Title, "unknown flag") {
 			t.Errorf("%v: exit code %d, %s", wrong, r.code, r.err)
 		}
 		if c.HasSubCommands() {
@@ -283,7 +283,7 @@ func TestEveryCommandReportsUsageErrorsTheSameWay(t *testing.T) {
 		case "artifact get", "checkpoint delete", "job diff", "job metrics", "node limit":
 			return // accepts any number of arguments
 		}
-		if r := line(t.Context(), wrong...); r.code != cli.ExitUsage || !strings.Contains(r.err, "Hint: ") {
+		if r := line(t.Context(), wrong...); r.code != app.ExitUsage || !strings.Contains(r.err, "Hint: ") {
 			t.Errorf("%v: exit code %d, %s", wrong, r.code, r.err)
 		}
 	}
@@ -313,9 +313,9 @@ func TestAServedModelAnswersOnlyThoseWithItsKey(t *testing.T) {
 	want(0, "--addr", own)
 	want(0, "--addr", "localhost:"+port)
 	want(0, "--addr", shared, "--key-file", file)
-	want(cli.ExitRefused, "--addr", shared)
-	want(cli.ExitRefused, "--addr", own, "--key-file", file)
-	want(cli.ExitUsage, "--addr", shared, "--key-file", file+"-missing")
+	want(app.ExitRefused, "--addr", shared)
+	want(app.ExitRefused, "--addr", own, "--key-file", file)
+	want(app.ExitUsage, "--addr", shared, "--key-file", file+"-missing")
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir()) // another user
-	want(cli.ExitRefused, "--addr", own)
+	want(app.ExitRefused, "--addr", own)
 }

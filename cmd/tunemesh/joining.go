@@ -15,7 +15,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/client"
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/nodeagent"
 )
 
@@ -37,7 +37,7 @@ type joining struct {
 func (j *joining) join(ctx context.Context) (*client.Client, error) {
 	var err error
 	if j.id, err = nodeagent.LoadIdentity(j.dir); errors.Is(err, fs.ErrPermission) {
-		return nil, cli.Invalid("run the command as root, or add `--data-dir ~/.local/share/tunemesh/agent`", "this user cannot keep the node's data in %s", j.dir)
+		return nil, app.Invalid("run the command as root, or add `--data-dir ~/.local/share/tunemesh/agent`", "this user cannot keep the node's data in %s", j.dir)
 	} else if err != nil {
 		return nil, err
 	}

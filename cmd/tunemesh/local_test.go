@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 )
 
 // A second mesh in the same folder is refused, with what to do instead.
@@ -20,7 +20,7 @@ func TestTwoMeshesCannotShareAFolder(t *testing.T) {
 	defer mesh.Close()
 	_, err = startLocal(context.Background(), c)
 	var said bytes.Buffer
-	if code := cli.Report(&said, err); code != cli.ExitUsage || !strings.Contains(said.String(), "another server runs in the folder") || !strings.Contains(said.String(), "--data-dir") {
+	if code := app.Report(&said, err); code != app.ExitUsage || !strings.Contains(said.String(), "another server runs in the folder") || !strings.Contains(said.String(), "--data-dir") {
 		t.Errorf("exit code %d: %s", code, said.String())
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/controlplane"
 	"github.com/tunemesh/tunemesh/controlplane/trust"
 )
@@ -38,7 +39,7 @@ func run() int {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	return cli.Run(ctx, newRoot(), os.Args[1:], os.Stderr)
+	return app.Run(ctx, newRoot(), os.Args[1:], os.Stderr)
 }
 
 // exitError ends the program with an exit code. If err is nil, nothing is printed.
@@ -56,7 +57,7 @@ func (e exitError) Error() string {
 
 func (e exitError) Unwrap() error { return e.err }
 
-// Exit returns the exit code for cli.Run, and whether to print nothing.
+// Exit returns the exit code for app.Run, and whether to print nothing.
 func (e exitError) Exit() (code int, silent bool) { return e.code, e.err == nil }
 
 func newRoot() *cobra.Command {
@@ -91,7 +92,7 @@ unreachable; 4 request refused; 5 internal error; 130 interrupted.`,
 		c.GroupID = "roles"
 		root.AddCommand(c)
 	}
-	for _, c := range cli.Commands(cli.Options{Version: build(), NewClusterSecret: func() string { return trust.NewSecret().String() }, InitialToken: controlplane.InitialToken, Recover: recoverCluster, ThrowAway: throwAwayMesh, Import: importModel, Preview: previewDataset, Names: findNames, Load: loadModel}) {
+	for _, c := range cli.Commands(app.Options{Version: build(), NewClusterSecret: func() string { return trust.NewSecret().String() }, InitialToken: controlplane.InitialToken, Recover: recoverCluster, ThrowAway: throwAwayMesh, Import: importModel, Preview: previewDataset, Names: findNames, Load: loadModel}) {
 		c.GroupID = "client"
 		root.AddCommand(c)
 	}

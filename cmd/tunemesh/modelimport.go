@@ -11,28 +11,28 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/trainer/importer"
 	"github.com/tunemesh/tunemesh/trainer/importer/hub"
 	"github.com/tunemesh/tunemesh/trainer/importer/ollama"
 )
 
 // importModel implements `model import` and `model pull` with the trainer's importer.
-func importModel(ctx context.Context, r cli.ImportRequest) (cli.Imported, error) {
+func importModel(ctx context.Context, r app.ImportRequest) (app.Imported, error) {
 	path, from, done := r.Source, "", func() {}
 	opts := importer.Options{DType: r.DType, Name: r.Name, Progress: func(done, total int64) { r.Progress("convert", done, total) }}
 	switch {
 	case strings.HasPrefix(r.Source, "hf:"):
 		got, source, err := fetchFromHub(ctx, r, importer.Check)
 		if err != nil {
-			return cli.Imported{}, err
+			return app.Imported{}, err
 		}
 		path, from = got.Path, source
 		done = got.Drop
 	case strings.HasPrefix(r.Source, "ollama:"):
 		m, err := ollama.Find(ctx, ollama.Stores(os.Getenv), r.Source)
 		if err != nil {
-			return cli.Imported{}, err
+			return app.Imported{}, err
 		}
 		path, from, opts.OllamaTemplate = m.Path, "ollama:"+m.Name, m.Template
 		opts.License = m.License
@@ -42,9 +42,9 @@ func importModel(ctx context.Context, r cli.ImportRequest) (cli.Imported, error)
 		if importer.Refused(err) && r.DType == "" { // the download is useless: it would be rejected again
 			done()
 		}
-		return cli.Imported{}, err
+		return app.Imported{}, err
 	}
-	out := cli.Imported{
+	out := app.Imported{
 		Architecture: d.Architecture, Parameters: d.Parameters, DType: d.DType, SourceDType: d.SourceDType, Context: d.Context,
 		Tokenizer: d.Tokenizer, Template: d.Template, License: d.License, Notes: d.Notes, Warnings: d.Warnings, Source: from, Done: done,
 	}
@@ -55,7 +55,7 @@ func importModel(ctx context.Context, r cli.ImportRequest) (cli.Imported, error)
 }
 
 // fetchFromHub downloads a model unless check refuses it.
-func fetchFromHub(ctx context.Context, r cli.ImportRequest, check func(path string, weights int64) error) (hub.Fetched, string, error) {
+func fetchFromHub(ctx context.Context, r app.ImportRequest, check func(path string, weights int64) error) (hub.Fetched, string, error) {
 	source, err := hub.Parse(r.Source)
 	if err != nil {
 		return hub.Fetched{}, "", err
@@ -87,9 +87,9 @@ func hubFault(err error, cache string) error {
 	var gone *hub.UnavailableError
 	switch {
 	case errors.As(err, &gone):
-		return cli.Unreachable("", "%v", err)
+		return app.Unreachable("", "%v", err)
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
-		return cli.DiskFull(fmt.Sprintf("free some space in %s, or choose a folder on another disk with --cache-dir; the partial download is kept", cache), "%v", err)
+		return app.DiskFull(fmt.Sprintf("free some space in %s, or choose a folder on another disk with --cache-dir; the partial download is kept", cache), "%v", err)
 	}
 	return err
 }

@@ -17,7 +17,7 @@ import (
 	"testing"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/trainer/bundled"
 	"github.com/tunemesh/tunemesh/trainer/lm/weights/gguf"
 )
@@ -57,10 +57,10 @@ func hubOf(t *testing.T, files fs.FS) *httptest.Server {
 	return s
 }
 
-func runImport(t *testing.T, source, cache string) cli.Imported {
+func runImport(t *testing.T, source, cache string) app.Imported {
 	t.Helper()
 	phases := map[string]bool{}
-	found, err := importModel(context.Background(), cli.ImportRequest{Source: source, OutDir: filepath.Join(t.TempDir(), "out"), CacheDir: cache, Progress: func(phase string, _, _ int64) { phases[phase] = true }, Notice: func(string) {}})
+	found, err := importModel(context.Background(), app.ImportRequest{Source: source, OutDir: filepath.Join(t.TempDir(), "out"), CacheDir: cache, Progress: func(phase string, _, _ int64) { phases[phase] = true }, Notice: func(string) {}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,7 +133,7 @@ func TestAModelIsTheSameFromEverySource(t *testing.T) {
 	// The license from Ollama is recorded with the model, for model cards, and stored as a
 	// file, for users of the tuned model.
 	out := filepath.Join(t.TempDir(), "licensed")
-	licensed, err := importModel(t.Context(), cli.ImportRequest{Source: "ollama:licensed", OutDir: out, Progress: func(string, int64, int64) {}})
+	licensed, err := importModel(t.Context(), app.ImportRequest{Source: "ollama:licensed", OutDir: out, Progress: func(string, int64, int64) {}})
 	if err != nil || licensed.License != "apache-2.0" {
 		t.Errorf("%+v, %v", licensed, err)
 	}

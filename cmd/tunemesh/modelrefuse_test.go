@@ -17,7 +17,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/trainer/bundled"
 	"github.com/tunemesh/tunemesh/trainer/importer/hub"
 )
@@ -71,7 +71,7 @@ func listening(t *testing.T, files fs.FS) (endpoint string, weights func() int) 
 func pullFails(t *testing.T, source, cache string) error {
 	t.Helper()
 	out := filepath.Join(t.TempDir(), "out")
-	_, err := importModel(context.Background(), cli.ImportRequest{Source: source, Name: source, OutDir: out, CacheDir: cache, Progress: func(string, int64, int64) {}, Notice: func(string) {}})
+	_, err := importModel(context.Background(), app.ImportRequest{Source: source, Name: source, OutDir: out, CacheDir: cache, Progress: func(string, int64, int64) {}, Notice: func(string) {}})
 	if err == nil {
 		t.Fatal("taken")
 	}
@@ -124,11 +124,11 @@ func TestHubErrorsHaveTheirOwnExitCodes(t *testing.T) {
 		code int
 		want string
 	}{
-		{&hub.UnavailableError{Err: errors.New("away"), Tries: 6}, cli.ExitUnreachable, "away (after 6 tries); try again later"},
-		{full, cli.ExitInternal, "free some space in /cache, or choose a folder on another disk with --cache-dir"},
+		{&hub.UnavailableError{Err: errors.New("away"), Tries: 6}, app.ExitUnreachable, "away (after 6 tries); try again later"},
+		{full, app.ExitInternal, "free some space in /cache, or choose a folder on another disk with --cache-dir"},
 	} {
 		var out bytes.Buffer
-		code := cli.Report(&out, hubFault(c.err, "/cache"))
+		code := app.Report(&out, hubFault(c.err, "/cache"))
 		if said := strings.Join(strings.Fields(out.String()), " "); code != c.code || !strings.Contains(said, c.want) {
 			t.Errorf("%d, %q, want %d, %q", code, said, c.code, c.want)
 		}

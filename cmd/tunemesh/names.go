@@ -4,12 +4,12 @@ import (
 	"context"
 	"strings"
 
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/trainer/lm/ner"
 )
 
 // findNames implements `dataset redact`.
-func findNames(ctx context.Context, r cli.NamesRequest) ([][]cli.Name, error) {
+func findNames(ctx context.Context, r app.NamesRequest) ([][]app.Name, error) {
 	dir := r.Model.Source
 	if strings.HasPrefix(dir, "hf:") {
 		got, _, err := fetchFromHub(ctx, r.Model, func(path string, _ int64) error { return ner.Check(path) })
@@ -20,7 +20,7 @@ func findNames(ctx context.Context, r cli.NamesRequest) ([][]cli.Name, error) {
 	}
 	m, err := ner.Open(dir)
 	if err != nil {
-		return nil, cli.Invalid("choose a BERT model for token classification with --model, such as hf:dslim/bert-base-NER", "cannot find names with %s: %v", r.Model.Name, err)
+		return nil, app.Invalid("choose a BERT model for token classification with --model, such as hf:dslim/bert-base-NER", "cannot find names with %s: %v", r.Model.Name, err)
 	}
 	ends := make([]int64, len(r.Texts)+1) // bytes up to each text
 	for i, text := range r.Texts {
@@ -30,10 +30,10 @@ func findNames(ctx context.Context, r cli.NamesRequest) ([][]cli.Name, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := make([][]cli.Name, len(found))
+	out := make([][]app.Name, len(found))
 	for i, names := range found {
 		for _, n := range names {
-			out[i] = append(out[i], cli.Name{Kind: string(n.Kind), Start: n.Start, End: n.End})
+			out[i] = append(out[i], app.Name{Kind: string(n.Kind), Start: n.Start, End: n.End})
 		}
 	}
 	return out, nil

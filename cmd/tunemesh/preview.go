@@ -9,14 +9,14 @@ import (
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api/contract"
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/controlplane/reader"
 	"github.com/tunemesh/tunemesh/trainer/bundled"
 	"github.com/tunemesh/tunemesh/trainer/stage/preprocessing"
 )
 
 // previewDataset implements `dataset preview` with the trainer's stages.
-func previewDataset(ctx context.Context, r cli.PreviewRequest) (*contract.Preview, error) {
+func previewDataset(ctx context.Context, r app.PreviewRequest) (*contract.Preview, error) {
 	// Check the config as strictly as the API does for a pipeline of built-in stages.
 	if _, err := contract.ParseConfig(r.Config, true); err != nil {
 		return nil, usageError(err)
@@ -30,10 +30,10 @@ func previewDataset(ctx context.Context, r cli.PreviewRequest) (*contract.Previe
 
 // previewForAPI implements the previews of the API. It runs in a reader, never in the server.
 func previewForAPI(ctx context.Context, r reader.PreviewRequest) (*contract.Preview, error) {
-	return preview(ctx, cli.PreviewRequest{File: r.Path, Name: r.Name, ModelDir: r.ModelDir, Config: r.Config, Samples: r.Samples}, r.Findings)
+	return preview(ctx, app.PreviewRequest{File: r.Path, Name: r.Name, ModelDir: r.ModelDir, Config: r.Config, Samples: r.Samples}, r.Findings)
 }
 
-func preview(ctx context.Context, r cli.PreviewRequest, findings int) (*contract.Preview, error) {
+func preview(ctx context.Context, r app.PreviewRequest, findings int) (*contract.Preview, error) {
 	dir := r.ModelDir
 	if dir == "" {
 		tmp, err := os.MkdirTemp("", "tunemesh-mini-")
@@ -55,7 +55,7 @@ func usageError(err error) error {
 	const settings = "see docs/config.md for all settings and their values"
 	var field contract.FieldError
 	if errors.As(err, &field) {
-		return cli.Invalid(settings, "config %s %s", field.Field, field.Message)
+		return app.Invalid(settings, "config %s %s", field.Field, field.Message)
 	}
 	var e *contract.Error
 	if !errors.As(err, &e) {
@@ -70,11 +70,11 @@ func usageError(err error) error {
 	}
 	switch {
 	case place != "":
-		return cli.Invalid(e.Hint, "%s: %s", strings.TrimPrefix(place, ", "), e.Message)
+		return app.Invalid(e.Hint, "%s: %s", strings.TrimPrefix(place, ", "), e.Message)
 	case e.Code == "INVALID_CONFIG" && e.Field != "": // the message continues after the field's name
-		return cli.Invalid(cmp.Or(e.Hint, settings), "config %s %s", e.Field, e.Message)
+		return app.Invalid(cmp.Or(e.Hint, settings), "config %s %s", e.Field, e.Message)
 	case e.Class == contract.ClassConfig && e.Field != "":
-		return cli.Invalid(cmp.Or(e.Hint, settings), "%s (config %s)", e.Message, e.Field)
+		return app.Invalid(cmp.Or(e.Hint, settings), "%s (config %s)", e.Message, e.Field)
 	}
-	return cli.Invalid(e.Hint, "%s", e.Message)
+	return app.Invalid(e.Hint, "%s", e.Message)
 }

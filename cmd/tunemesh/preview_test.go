@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/trainer/bundled"
 )
 
@@ -34,9 +34,9 @@ func TestPreviewErrorsAreExplained(t *testing.T) {
 		{good, "", `{"text_column":"zzz"}`, `Error: good.csv, column "zzz": the file has no such column; its columns are: text, label` + "\nHint: "},
 		{empty, "", `{}`, "Error: empty.csv: the file is empty\nHint: "},
 	} {
-		_, err := previewDataset(t.Context(), cli.PreviewRequest{File: c.file, Name: filepath.Base(c.file), ModelDir: c.model, Config: json.RawMessage(c.config)})
+		_, err := previewDataset(t.Context(), app.PreviewRequest{File: c.file, Name: filepath.Base(c.file), ModelDir: c.model, Config: json.RawMessage(c.config)})
 		var said strings.Builder
-		if code := cli.Report(&said, err); code != cli.ExitUsage || !strings.HasPrefix(said.String(), c.want) {
+		if code := app.Report(&said, err); code != app.ExitUsage || !strings.HasPrefix(said.String(), c.want) {
 			t.Errorf("%s: code %d, %q, want %q", c.config, code, said.String(), c.want)
 		}
 	}

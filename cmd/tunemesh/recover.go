@@ -4,18 +4,18 @@ import (
 	"context"
 	"time"
 
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/controlplane"
 )
 
 // recoverCluster implements `cluster recover`.
-func recoverCluster(ctx context.Context, dir string, do bool) (cli.Recovery, error) {
+func recoverCluster(ctx context.Context, dir string, do bool) (app.Recovery, error) {
 	r, err := controlplane.Recover(ctx, dir, do, time.Now())
 	if err != nil {
-		return cli.Recovery{}, err
+		return app.Recovery{}, err
 	}
-	out := cli.Recovery{
-		Server: recoveryServer(r.Self), Others: []cli.RecoveryServer{}, LastIndex: r.Last, LastTerm: r.Term, OpenJobs: r.Jobs, Attempts: r.Attempts, Datasets: r.Datasets,
+	out := app.Recovery{
+		Server: recoveryServer(r.Self), Others: []app.RecoveryServer{}, LastIndex: r.Last, LastTerm: r.Term, OpenJobs: r.Jobs, Attempts: r.Attempts, Datasets: r.Datasets,
 		Done: do, Backup: r.Backup, Index: r.Index,
 	}
 	for _, o := range r.Others {
@@ -24,6 +24,6 @@ func recoverCluster(ctx context.Context, dir string, do bool) (cli.Recovery, err
 	return out, nil
 }
 
-func recoveryServer(l controlplane.LostServer) cli.RecoveryServer {
-	return cli.RecoveryServer{ID: l.ID, Name: l.Name, URL: l.URL, Voter: l.Voter}
+func recoveryServer(l controlplane.LostServer) app.RecoveryServer {
+	return app.RecoveryServer{ID: l.ID, Name: l.Name, URL: l.URL, Voter: l.Voter}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api/contract"
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/settings"
 	"github.com/tunemesh/tunemesh/internal/release"
 )
@@ -49,7 +49,7 @@ func newServices(commands ...*cobra.Command) services {
 // apply reads the settings of the service with this name.
 func (all services) apply(name string, environ []string) (settings.Applied, error) {
 	folders := []string{"/etc/tunemesh"}
-	if path, err := cli.ContextPath(func(variable string) string { return valueOf(environ, variable) }); err == nil {
+	if path, err := app.ContextPath(func(variable string) string { return valueOf(environ, variable) }); err == nil {
 		folders = []string{filepath.Dir(path), "/etc/tunemesh"}
 	}
 	i := slices.IndexFunc(all, func(s settings.Service) bool { return s.Name == name })
@@ -61,7 +61,7 @@ func (all services) apply(name string, environ []string) (settings.Applied, erro
 		},
 	})
 	if several, ok := err.(interface{ Unwrap() []error }); ok && len(several.Unwrap()) > 1 {
-		return applied, cli.InvalidAt("the settings contain mistakes", several.Unwrap())
+		return applied, app.InvalidAt("the settings contain mistakes", several.Unwrap())
 	}
 	if err != nil {
 		return applied, exitError{2, err}

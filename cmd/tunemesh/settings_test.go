@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/settings"
 )
 
@@ -118,7 +118,7 @@ func TestAServiceDoesNotStartWithAMistakeInItsFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"controlplane", "nodeagent", "dev"} {
-		if r := line(t.Context(), name, "--config", path); r.code != cli.ExitUsage || !strings.Contains(r.err, path+":2") || !strings.Contains(r.err, "did you mean log_format?") {
+		if r := line(t.Context(), name, "--config", path); r.code != app.ExitUsage || !strings.Contains(r.err, path+":2") || !strings.Contains(r.err, "did you mean log_format?") {
 			t.Errorf("%s: exit code %d, %s", name, r.code, r.err)
 		}
 	}

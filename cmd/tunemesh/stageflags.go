@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/settings"
 	"github.com/tunemesh/tunemesh/nodeagent"
 )
@@ -25,7 +25,7 @@ func stageFlags(cmd *cobra.Command, c *nodeagent.Config) {
 
 // loginFolder returns the folder with this user's logins, which no stage may read.
 func loginFolder() []string {
-	path, err := cli.ContextPath(nil)
+	path, err := app.ContextPath(nil)
 	if err != nil {
 		return nil
 	}

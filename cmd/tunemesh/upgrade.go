@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/mod/semver"
 
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/internal/human"
 	"github.com/tunemesh/tunemesh/internal/release"
 )
@@ -76,7 +76,7 @@ func (u *upgrade) run(ctx context.Context) error {
 	r, err := release.Open(ctx, from, u.key)
 	var unanswered *url.Error
 	if errors.As(err, &unanswered) && ctx.Err() == nil {
-		return cli.Unreachable("if this machine needs a proxy, set HTTPS_PROXY; to use a copy of a release, set "+release.Variable+" to the address of its folder",
+		return app.Unreachable("if this machine needs a proxy, set HTTPS_PROXY; to use a copy of a release, set "+release.Variable+" to the address of its folder",
 			"cannot reach the releases at %s: %v", from, unanswered.Err)
 	}
 	if err != nil {
@@ -90,7 +90,7 @@ func (u *upgrade) run(ctx context.Context) error {
 		}
 		return u.finish(ctx)
 	case semver.Compare(r.Version, version) < 0 && !u.older:
-		return cli.Refused("to go back, add --allow-older", "the release %s is older than this program, which is %s", r.Version, version)
+		return app.Refused("to go back, add --allow-older", "the release %s is older than this program, which is %s", r.Version, version)
 	}
 	fmt.Fprintf(u.out, "Upgrade %s from %s to %s\n", u.program, version, r.Version)
 	if u.check {
@@ -137,10 +137,10 @@ func (u *upgrade) old() string { return u.program + ".old" }
 // prepare finds out what is installed on this machine.
 func (u *upgrade) prepare() (err error) {
 	if runtime.GOOS == "windows" {
-		return cli.Invalid("download the new release and replace tunemesh.exe yourself", "upgrade does not work on Windows, which protects running programs")
+		return app.Invalid("download the new release and replace tunemesh.exe yourself", "upgrade does not work on Windows, which protects running programs")
 	}
 	if u.key == "" {
-		return cli.Invalid("add --release-key with the public key of the releases", "this program was built without the key that releases are signed with")
+		return app.Invalid("add --release-key with the public key of the releases", "this program was built without the key that releases are signed with")
 	}
 	if u.program, err = os.Executable(); err != nil {
 		return err
@@ -149,7 +149,7 @@ func (u *upgrade) prepare() (err error) {
 		return err
 	}
 	if manager := packageManager(u.program); manager != "" {
-		return cli.Invalid("install the new package with "+manager, "%s belongs to a package", u.program)
+		return app.Invalid("install the new package with "+manager, "%s belongs to a package", u.program)
 	}
 	u.services = daemons{command: u.restart}
 	if u.restart == "" {
@@ -202,7 +202,7 @@ func (u *upgrade) download(ctx context.Context, r *release.Release) (path string
 	defer os.Remove(archive)
 	if err := r.Fetch(ctx, release.Archive(runtime.GOOS, runtime.GOARCH), archive); err != nil {
 		if errors.Is(err, os.ErrPermission) {
-			return "", cli.Invalid("run the command with sudo", "cannot write to %s", filepath.Dir(u.program))
+			return "", app.Invalid("run the command with sudo", "cannot write to %s", filepath.Dir(u.program))
 		}
 		return "", err
 	}

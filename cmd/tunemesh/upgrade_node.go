@@ -9,7 +9,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/client"
-	"github.com/tunemesh/tunemesh/cli"
+	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/internal/human"
 	"github.com/tunemesh/tunemesh/nodeagent"
 )
@@ -68,7 +68,7 @@ func (n *ownNode) drain(ctx context.Context, limit time.Duration) error {
 			if errors.Is(ctx.Err(), context.Canceled) {
 				return ctx.Err()
 			}
-			return cli.Refused("wait longer with --timeout", "after %s, attempts still run on this node: nothing was changed", limit)
+			return app.Refused("wait longer with --timeout", "after %s, attempts still run on this node: nothing was changed", limit)
 		case <-time.After(time.Second):
 		}
 		if next, err := n.get(waiting); err == nil { // otherwise no server answers for a moment

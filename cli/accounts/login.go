@@ -1,0 +1,145 @@
+package accounts
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/cli/app"
+)
+
+// loginFlags say how to log in.
+type loginFlags struct {
+	email, ca string
+	provider  bool
+}
+
+func LoginCommand(a *app.App) *cobra.Command {
+	var f loginFlags
+	c := &cobra.Command{
+		Use:   "login [SERVER]",
+		Short: "Log in to a mesh",
+		Long: `Log in to a mesh, and use it for all other commands.
+
+In a terminal, the command opens the web UI, where you sign in and compare a code.
+With --email it asks for your password instead. With --provider you approve the code
+at the OpenID provider of the mesh, on any device. A program reads an access token
+from TUNEMESH_TOKEN or from standard input.
+
+The login is saved in tunemesh/context.json under $XDG_CONFIG_HOME (default
+~/.config), which only you can read. It lasts 30 days, or until "tunemesh logout".
+"tunemesh dev" saves a login for its mesh itself.
+
+Logins for other meshes are kept. --server selects one of them for a single command;
+log in to its server again to use it by default. The other servers of a cluster are
+saved too, and used when the first does not answer.
+
+With --json: {"server", "path"}.`,
+		Example: `  tunemesh login https://mesh.example.org
+  tunemesh login https://mesh.example.org --email anna@example.org
+  tunemesh login https://mesh.example.org < token.txt`,
+		Args: app.AtMost(1),
+		RunE: a.Offline(func(c *app.Call) error { return logIn(c, f) }),
+	}
+	c.Flags().StringVar(&f.email, "email", "", "log in with this e-mail address and a password")
+	c.Flags().BoolVar(&f.provider, "provider", false, "approve the login at the OpenID provider of the mesh")
+	c.Flags().StringVar(&f.ca, "ca", "", "`FINGERPRINT` of the cluster's CA, if you know it; otherwise the command asks whether it is right")
+	return c
+}
+
+func logIn(c *app.Call, f loginFlags) error {
+	if len(c.Args) == 1 {
+		c.Servers = []string{c.Args[0]}
+	}
+	if f.email != "" && f.provider {
+		return app.Usage(c.Cmd, "use either --email or --provider, not both")
+	}
+	path, err := app.ContextPath(c.Getenv)
+	if err != nil {
+		return err
+	}
+	target, err := c.Target()
+	if err != nil {
+		return err
+	}
+	var mark string
+	given := c.Token != "" || c.Getenv("TUNEMESH_TOKEN") != ""
+	switch in, terminal := c.Terminal(); {
+	case f.email != "" || f.provider:
+		mark, err = loginAccount(c, &target, f, loadMarks(path))
+	case given:
+	case terminal && (target.Token == "" || !works(c, target)):
+		mark, err = loginAccount(c, &target, f, loadMarks(path))
+	case !terminal:
+		var token string
+		if token, err = app.ReadLine(in); token != "" {
+			target.Token, target.Refresh = token, ""
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if c.Mesh, err = c.Connect(target, -1); err != nil {
+		return err
+	}
+	if _, err := c.Mesh.Jobs(c.Ctx); err != nil { // unlike Version, this needs a token
+		return err
+	}
+	others := otherServers(c, target)
+	target.Server = strings.Join(append(target.Servers(), others...), ",")
+	if err := app.SaveContext(path, target); err != nil {
+		return err
+	}
+	if err := saveMark(path, target.Servers(), mark); err != nil {
+		return err
+	}
+	if c.JSON {
+		return c.PrintJSON(map[string]string{"server": target.Server, "path": path})
+	}
+	fmt.Fprintf(c.Out, "Logged in to %s%s. Saved in %s.\n", target.Servers()[0], loggedInAs(c), path)
+	if len(others) > 0 {
+		fmt.Fprintf(c.Out, "If it does not answer, commands use %s.\n", strings.Join(others, " or "))
+	}
+	return nil
+}
+
+// loggedInAs says who has logged in.
+func loggedInAs(c *app.Call) string {
+	if m, ok := c.Mesh.(app.AccountMesh); ok {
+		if who, err := m.Session(c.Ctx); err == nil && who.Name != "" {
+			return " as " + app.Clip(who.Name)
+		}
+	}
+	return ""
+}
+
+// works reports whether a saved login is still valid.
+func works(c *app.Call, target app.Context) bool {
+	m, err := c.Connect(target, -1)
+	if err != nil {
+		return false
+	}
+	_, err = m.Jobs(c.Ctx)
+	return err == nil || app.IsUnreachable(err)
+}
+
+// otherServers returns the other servers of the cluster, so that commands work while one of them is
+// down. They get the token only if their certificates prove that they belong to the same cluster.
+func otherServers(c *app.Call, target app.Context) []string {
+	m, ok := c.Mesh.(app.ClusterMesh)
+	token, err := api.ParseToken(target.Token)
+	if !ok || err != nil || len(token.CA) == 0 {
+		return nil
+	}
+	var out []string
+	peers, _ := m.Peers(c.Ctx) // the login is useful without them
+	for _, p := range peers {
+		if strings.HasPrefix(p.URL, "https://") && !slices.Contains(target.Servers(), p.URL) {
+			out = append(out, p.URL)
+		}
+	}
+	return out
+}

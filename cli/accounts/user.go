@@ -1,0 +1,352 @@
+package accounts
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/client"
+	"github.com/tunemesh/tunemesh/cli/app"
+	"github.com/tunemesh/tunemesh/cli/table"
+	"github.com/tunemesh/tunemesh/internal/human"
+)
+
+func UserCommand(a *app.App) *cobra.Command {
+	group := &cobra.Command{
+		Use: "user", Aliases: []string{"users"},
+		Short: "Invite people and manage their accounts",
+		Long: `Each person has an account. Admins invite them, and manage the mesh. Programs and machines use
+tokens instead; see "tunemesh token".`,
+		Example: `  tunemesh user invite anna@example.org
+  tunemesh user list`,
+	}
+	group.AddCommand(userInvite(a), userList(a), userShow(a), userEdit(a), userPassword(a), userDisable(a, true), userDisable(a, false), userDelete(a))
+	return group
+}
+
+func userInvite(a *app.App) *cobra.Command {
+	var r api.UserRequest
+	var workspaces []string
+	c := &cobra.Command{
+		Use:   "invite [EMAIL]",
+		Short: "Create an account and print a link for its owner",
+		Long: `Create an account and print a link with which its owner chooses a password. The link
+works once, for 7 days. Send it to them yourself: the mesh sends no e-mail. Without
+an e-mail address, whoever opens the link chooses it too.
+
+For somebody who already has an account, print a link to choose a new password.
+With --json: api.UserReply, with the link as "link".`,
+		Example: `  tunemesh user invite anna@example.org --name Anna
+  tunemesh user invite ben@example.org --workspace vision:viewer
+  tunemesh user invite --admin`,
+		Args: app.AtMost(1),
+		RunE: a.OnAccounts(func(c *app.Call, m app.AccountMesh) error {
+			for _, w := range workspaces {
+				name, role, _ := strings.Cut(w, ":")
+				if role == "" {
+					role = string(api.MemberEditor)
+				}
+				r.Memberships = append(r.Memberships, api.Membership{Workspace: name, Role: api.MemberRole(role)})
+			}
+			if len(c.Args) == 1 {
+				r.Email = c.Args[0]
+			}
+			out, err := invite(c, m, r)
+			if err != nil {
+				return err
+			}
+			target, err := c.Target()
+			if err != nil {
+				return err
+			}
+			link := api.InvitationLink(target.Servers()[0], *out.Invitation)
+			if c.JSON {
+				return c.PrintJSON(struct {
+					api.UserReply
+					Link string `json:"link"`
+				}{out, link})
+			}
+			fmt.Fprintf(c.Err, "This link works once, until %s:\n", out.Invitation.ExpiresAt.In(c.Location()).Format("2 January 15:04"))
+			fmt.Fprintln(c.Out, link)
+			return nil
+		}),
+	}
+	c.Flags().StringVar(&r.Name, "name", "", "name of the person; they can change it")
+	c.Flags().BoolVar(&r.Admin, "admin", false, "let them manage the mesh: servers, nodes, accounts and all workspaces")
+	c.Flags().StringSliceVar(&workspaces, "workspace", nil, "`WORKSPACE[:ROLE]` that they become a member of; the role is viewer, editor or admin (default default:editor)")
+	return c
+}
+
+// invite creates an account, or a new invitation for one that exists.
+func invite(c *app.Call, m app.AccountMesh, r api.UserRequest) (api.UserReply, error) {
+	if r.Email != "" {
+		have, err := m.User(c.Ctx, r.Email)
+		if err == nil {
+			if r.Admin && !have.Admin || r.Memberships != nil {
+				return api.UserReply{}, app.Invalid("change it with `tunemesh user edit`, then repeat this without other flags", "%s already has an account", app.Clip(r.Email))
+			}
+			invitation, err := m.InviteUser(c.Ctx, have.ID)
+			return api.UserReply{User: have, Invitation: &invitation}, err
+		}
+		if !client.IsNotFound(err) {
+			return api.UserReply{}, err
+		}
+	}
+	out, err := m.CreateUser(c.Ctx, r, "")
+	if err == nil && out.Invitation == nil {
+		err = errors.New("the server has made no invitation")
+	}
+	return out, err
+}
+
+func userList(a *app.App) *cobra.Command {
+	return &cobra.Command{
+		Use: "list", Aliases: []string{"ls"},
+		Short:   "List the accounts",
+		Long:    "List the accounts.\nWith --json: an array of api.User.",
+		Example: `  tunemesh user list`,
+		Args:    app.NoArgs,
+		RunE: a.OnAccounts(func(c *app.Call, m app.AccountMesh) error {
+			list, err := m.Users(c.Ctx)
+			return app.Listing[api.User]{
+				Columns: []table.Column{{Title: "EMAIL", Shrink: 12}, {Title: "NAME", Shrink: 8}, {Title: "ROLE"}, {Title: "STATUS"}, {Title: "LAST SIGN-IN", Right: true}},
+				Row: func(u api.User) []string {
+					return []string{emailOf(u), u.Name, roleOf(u), statusOf(u), human.Age(u.SignedInAt, c.Now())}
+				},
+			}.Print(c, list, err)
+		}),
+	}
+}
+
+// emailOf returns an address or the id, which commands accept too.
+func emailOf(u api.User) string {
+	if u.Email == "" {
+		return u.ID
+	}
+	return u.Email
+}
+
+func roleOf(u api.User) string {
+	if u.Admin {
+		return "admin"
+	}
+	return "user"
+}
+
+func statusOf(u api.User) string {
+	switch {
+	case u.Disabled:
+		return "disabled"
+	case len(u.SignsInWith) == 0:
+		return "invited"
+	}
+	return "active"
+}
+
+func userShow(a *app.App) *cobra.Command {
+	return &cobra.Command{
+		Use:     "show [EMAIL]",
+		Short:   "Show an account, by default your own",
+		Long:    "Show an account, by default your own with its workspaces and sessions.\nWith --json: api.User, or api.Profile for your own.",
+		Example: "  tunemesh user show\n  tunemesh user show anna@example.org",
+		Args:    app.AtMost(1),
+		RunE: a.OnAccounts(func(c *app.Call, m app.AccountMesh) error {
+			var p api.Profile
+			var err error
+			if len(c.Args) == 1 {
+				p.User, err = m.User(c.Ctx, c.Args[0])
+			} else {
+				p, err = m.Profile(c.Ctx)
+			}
+			switch {
+			case err != nil:
+				return err
+			case c.JSON && len(c.Args) == 1:
+				return c.PrintJSON(p.User)
+			case c.JSON:
+				return c.PrintJSON(p)
+			}
+			printUser(c, p)
+			return nil
+		}),
+	}
+}
+
+func printUser(c *app.Call, p api.Profile) {
+	f := app.Facts{C: c}
+	f.Add("Name", p.Name)
+	f.Add("E-mail", p.Email)
+	f.Add("ID", p.ID)
+	f.Add("Role", roleOf(p.User))
+	f.Add("Status", statusOf(p.User))
+	var ways []string
+	for _, w := range p.SignsInWith {
+		ways = append(ways, map[api.SignInWay]string{api.WithPassword: "a password", api.WithProvider: "the OpenID provider"}[w])
+	}
+	f.Add("Signs in with", strings.Join(ways, " and "))
+	f.Add("Created", c.When(p.CreatedAt))
+	if !p.SignedInAt.IsZero() {
+		f.Add("Last sign-in", c.When(p.SignedInAt))
+	}
+	for _, w := range p.Memberships {
+		f.Add("Workspace", w.Workspace+", "+string(w.Role))
+	}
+	for _, s := range p.Sessions {
+		here := ""
+		if s.ID == p.SessionID {
+			here = " (this one)"
+		}
+		f.Add("Session", s.Name+here+", since "+c.When(s.CreatedAt))
+	}
+	f.Print()
+}
+
+// userChange returns a command that changes the account in its first argument.
+func userChange(a *app.App, c *cobra.Command, change func(*app.Call) (api.UserChange, error), said string) *cobra.Command {
+	c.Long = c.Short + ".\nWith --json: api.User."
+	c.Args = app.ExactArgs("EMAIL")
+	c.ValidArgsFunction = a.Complete(userEmails)
+	c.RunE = a.OnAccounts(func(c *app.Call, m app.AccountMesh) error {
+		want, err := change(c)
+		if err != nil {
+			return err
+		}
+		u, err := m.ChangeUser(c.Ctx, c.Args[0], want)
+		if err != nil {
+			return err
+		}
+		if c.JSON {
+			return c.PrintJSON(u)
+		}
+		fmt.Fprintf(c.Out, said+"\n", app.Clip(emailOf(u)))
+		return nil
+	})
+	return c
+}
+
+func userEmails(ctx context.Context, mesh app.Mesh, _ []string) ([]string, error) {
+	m, ok := mesh.(app.AccountMesh)
+	if !ok {
+		return nil, nil
+	}
+	list, err := m.Users(ctx)
+	var out []string
+	for _, u := range list {
+		out = append(out, emailOf(u)+"\t"+u.Name)
+	}
+	return out, err
+}
+
+func userEdit(a *app.App) *cobra.Command {
+	var name, email string
+	var admin bool
+	c := userChange(a, &cobra.Command{
+		Use:   "edit EMAIL",
+		Short: "Change the name, the e-mail address or the role of an account",
+		Example: `  tunemesh user edit anna@example.org --admin
+  tunemesh user edit anna@example.org --admin=false
+  tunemesh user edit anna@example.org --email anna.meyer@example.org`,
+	}, func(c *app.Call) (api.UserChange, error) {
+		var out api.UserChange
+		changed := c.Cmd.Flags().Changed
+		if changed("name") {
+			out.Name = &name
+		}
+		if changed("email") {
+			out.Email = &email
+		}
+		if changed("admin") {
+			out.Admin = &admin
+		}
+		if out == (api.UserChange{}) {
+			return out, app.Usage(c.Cmd, "nothing to change: see the flags")
+		}
+		return out, nil
+	}, "Changed %s.")
+	c.Flags().StringVar(&name, "name", "", "new name")
+	c.Flags().StringVar(&email, "email", "", "new e-mail address")
+	c.Flags().BoolVar(&admin, "admin", false, "whether they manage the mesh")
+	return c
+}
+
+func userDisable(a *app.App, disabled bool) *cobra.Command {
+	c, said := &cobra.Command{Use: "disable EMAIL", Short: "Disable an account: its sessions end, and its tokens have no access", Example: "  tunemesh user disable anna@example.org"}, "Disabled %s."
+	if !disabled {
+		c, said = &cobra.Command{Use: "enable EMAIL", Short: "Enable a disabled account", Example: "  tunemesh user enable anna@example.org"}, "Enabled %s."
+	}
+	return userChange(a, c, func(*app.Call) (api.UserChange, error) { return api.UserChange{Disabled: &disabled}, nil }, said)
+}
+
+func userDelete(a *app.App) *cobra.Command {
+	return &cobra.Command{
+		Use: "delete EMAIL", Aliases: []string{"rm"},
+		Short:             "Delete an account",
+		Long:              "Delete an account with its sessions and tokens. What its owner has created stays.\nWith --json: {\"deleted\": EMAIL}.",
+		Example:           `  tunemesh user delete anna@example.org`,
+		Args:              app.ExactArgs("EMAIL"),
+		ValidArgsFunction: a.Complete(userEmails),
+		RunE: a.OnAccounts(func(c *app.Call, m app.AccountMesh) error {
+			if err := m.DeleteUser(c.Ctx, c.Args[0]); err != nil {
+				return err
+			}
+			if c.JSON {
+				return c.PrintJSON(map[string]string{"deleted": c.Args[0]})
+			}
+			fmt.Fprintf(c.Out, "Deleted %s.\n", app.Clip(c.Args[0]))
+			return nil
+		}),
+	}
+}
+
+func userPassword(a *app.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "password [EMAIL]",
+		Short: "Change a password, by default your own",
+		Long: `Change a password, by default your own. All other sessions of the account end.
+
+The command asks for your current password, unless you change somebody else's as an
+admin. In a pipe it reads the current and the new password from one line each. To
+let somebody choose their password themselves, use "tunemesh user invite". With
+--json: api.User.`,
+		Example:           "  tunemesh user password\n  tunemesh user password anna@example.org",
+		Args:              app.AtMost(1),
+		ValidArgsFunction: a.Complete(userEmails),
+		RunE: a.OnAccounts(func(c *app.Call, m app.AccountMesh) error {
+			var change api.ProfileChange
+			var err error
+			if len(c.Args) == 0 {
+				if change.CurrentPassword, err = c.AskSecret("Current password: "); err != nil {
+					return err
+				}
+			}
+			fresh, err := c.AskSecret("New password: ")
+			if err != nil {
+				return err
+			}
+			if _, terminal := c.Terminal(); terminal {
+				if again, err := c.AskSecret("New password again: "); err != nil || again != fresh {
+					return errors.Join(err, app.Invalid("try again", "the two new passwords differ"))
+				}
+			}
+			var u api.User
+			if len(c.Args) == 1 {
+				u, err = m.ChangeUser(c.Ctx, c.Args[0], api.UserChange{Password: &fresh})
+			} else {
+				change.Password = &fresh
+				u, err = m.ChangeProfile(c.Ctx, change)
+			}
+			if err != nil {
+				return err
+			}
+			if c.JSON {
+				return c.PrintJSON(u)
+			}
+			fmt.Fprintf(c.Out, "Changed the password of %s.\n", app.Clip(emailOf(u)))
+			return nil
+		}),
+	}
+}

@@ -1,0 +1,282 @@
+package accounts
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/cli/app"
+	"github.com/tunemesh/tunemesh/cli/format"
+	"github.com/tunemesh/tunemesh/cli/table"
+	"github.com/tunemesh/tunemesh/internal/human"
+)
+
+func WorkspaceCommand(a *app.App) *cobra.Command {
+	group := &cobra.Command{
+		Use: "workspace", Aliases: []string{"workspaces"},
+		Short: "Manage workspaces, their members and quotas",
+		Long: `A workspace belongs to a team. Its datasets, jobs and private models are visible to
+its members only.
+
+Viewers read. Editors also upload, train and serve models, and delete what they
+created. Admins of the workspace delete everything in it, and choose its members.
+Admins of the mesh create workspaces and set their quotas.
+
+To choose the workspace of something new, use --workspace or the environment variable
+TUNEMESH_WORKSPACE.`,
+		Example: `  tunemesh workspace create vision --running-jobs 4 --gpu-hours 500 --storage 200GB
+  tunemesh workspace add vision anna@example.org --role editor
+  tunemesh dataset upload cats.csv --workspace vision`,
+	}
+	group.AddCommand(workspaceList(a), workspaceShow(a), workspaceCreate(a), workspaceAdd(a), workspaceRemove(a), workspaceQuota(a), workspaceDelete(a))
+	return group
+}
+
+func workspaceList(a *app.App) *cobra.Command {
+	return &cobra.Command{
+		Use: "list", Aliases: []string{"ls"},
+		Short:   "List your workspaces, with what they use",
+		Long:    "List your workspaces, with what they use of their quotas.\nWith --json: an array of api.WorkspaceInfo.",
+		Example: "  tunemesh workspace list",
+		Args:    app.NoArgs,
+		RunE: a.OnWorkspaces(func(c *app.Call, m app.WorkspaceMesh) error {
+			list, err := m.Workspaces(c.Ctx)
+			return app.Listing[api.WorkspaceInfo]{
+				Empty:   "You are not a member of any workspace. Ask an admin of a workspace to add you.",
+				Columns: []table.Column{{Title: "NAME"}, {Title: "YOU ARE"}, {Title: "MEMBERS", Right: true}, {Title: "JOBS RUNNING"}, {Title: "GPU-HOURS THIS MONTH"}, {Title: "STORAGE"}},
+				Row: func(w api.WorkspaceInfo) []string {
+					jobs, gpus, storage := usedOf(w)
+					return []string{w.Name, string(w.Role), fmt.Sprint(len(w.Members)), jobs, gpus, storage}
+				},
+			}.Print(c, list, err)
+		}),
+	}
+}
+
+// usedOf says what a workspace uses, and what is allowed if there is a limit.
+func usedOf(w api.WorkspaceInfo) (jobs, gpuHours, storage string) {
+	of := func(used, allowed string, limited bool) string {
+		if !limited {
+			return used
+		}
+		return used + " of " + allowed
+	}
+	u, q := w.Use, w.Quota
+	return of(fmt.Sprint(u.RunningJobs), fmt.Sprint(q.RunningJobs), q.RunningJobs > 0),
+		of(fmt.Sprintf("%.1f", u.GPUHours), fmt.Sprintf("%g", q.GPUHours), q.GPUHours > 0),
+		of(human.Bytes(u.StorageBytes), human.Bytes(q.StorageBytes), q.StorageBytes > 0)
+}
+
+func workspaceShow(a *app.App) *cobra.Command {
+	return &cobra.Command{
+		Use: "show WORKSPACE", Aliases: []string{"get"},
+		Short:             "Show a workspace, its members and its quota",
+		Long:              "Show a workspace: what is in it, what it uses, and its members.\nWith --json: api.WorkspaceInfo.",
+		Example:           "  tunemesh workspace show vision",
+		Args:              app.ExactArgs("WORKSPACE"),
+		ValidArgsFunction: a.Complete(app.WorkspaceNames),
+		RunE: a.OnWorkspaces(func(c *app.Call, m app.WorkspaceMesh) error {
+			w, err := m.Workspace(c.Ctx, c.Args[0])
+			return printWorkspace(c, w, err)
+		}),
+	}
+}
+
+func printWorkspace(c *app.Call, w api.WorkspaceInfo, err error) error {
+	if err != nil {
+		return err
+	}
+	if c.JSON {
+		return c.PrintJSON(w)
+	}
+	jobs, gpus, storage := usedOf(w)
+	f := app.Facts{C: c}
+	f.Add("Workspace", w.Name)
+	f.Add("You are", string(w.Role))
+	f.Add("Contains", strings.Join([]string{human.Plural(w.Contents.Jobs, "job"), human.Plural(w.Contents.Datasets, "dataset"), human.Plural(w.Contents.Models, "private model")}, ", "))
+	f.Add("Jobs running", jobs)
+	f.Add("GPU-hours this month", gpus)
+	f.Add("Storage", storage)
+	f.Print()
+	if len(w.Members) == 0 {
+		fmt.Fprintf(c.Err, "No members yet. Add one: tunemesh workspace add %s E-MAIL --role editor\n", w.Name)
+		return nil
+	}
+	fmt.Fprintln(c.Out)
+	t := table.Table{Columns: []table.Column{{Title: "MEMBER", Shrink: 12}, {Title: "E-MAIL", Shrink: 12}, {Title: "ROLE"}}}
+	for _, member := range w.Members {
+		t.Row(cmp.Or(member.Name, member.UserID), member.Email, string(member.Role))
+	}
+	return c.Table(&t)
+}
+
+// quotaFlags are the limits of a workspace on the command line.
+type quotaFlags struct {
+	jobs    int
+	hours   float64
+	storage string
+}
+
+func (q *quotaFlags) define(c *cobra.Command) {
+	app.NaturalVar(c, &q.jobs, "running-jobs", 0, "how many jobs may run at the same time; 0 for no limit")
+	c.Flags().Float64Var(&q.hours, "gpu-hours", 0, "GPU-`hours` per calendar month (UTC); 0 for no limit")
+	c.Flags().StringVar(&q.storage, "storage", "0", "`size` of all files, such as 500GB; 0 for no limit")
+}
+
+// change returns the limits that were given.
+func (q *quotaFlags) change(c *cobra.Command) (api.QuotaChange, error) {
+	var out api.QuotaChange
+	if c.Flags().Changed("running-jobs") {
+		out.RunningJobs = &q.jobs
+	}
+	if c.Flags().Changed("gpu-hours") {
+		if q.hours < 0 {
+			return out, app.Usage(c, "invalid --gpu-hours %g: want 0 or more", q.hours)
+		}
+		out.GPUHours = &q.hours
+	}
+	if c.Flags().Changed("storage") {
+		n, ok := parseSize(q.storage)
+		if !ok {
+			return out, app.Usage(c, "invalid --storage %q: want a size such as 500GB or 1.5TB", app.Clip(q.storage))
+		}
+		out.StorageBytes = &n
+	}
+	return out, nil
+}
+
+// parseSize reads a size with a decimal or binary unit, as human.Bytes and human.Memory write them.
+func parseSize(text string) (int64, bool) {
+	text = strings.ToUpper(strings.ReplaceAll(text, " ", ""))
+	at := strings.IndexFunc(text, func(r rune) bool { return (r < '0' || r > '9') && r != '.' })
+	if at < 0 {
+		at = len(text)
+	}
+	factor, ok := map[string]float64{"": 1, "B": 1, "KB": 1e3, "MB": 1e6, "GB": 1e9, "TB": 1e12, "PB": 1e15, "KIB": 1 << 10, "MIB": 1 << 20, "GIB": 1 << 30, "TIB": 1 << 40}[text[at:]]
+	n, err := strconv.ParseFloat(text[:at], 64)
+	return int64(n * factor), ok && err == nil && n*factor < 1<<62
+}
+
+func workspaceCreate(a *app.App) *cobra.Command {
+	var q quotaFlags
+	c := &cobra.Command{
+		Use:   "create WORKSPACE",
+		Short: "Create a workspace",
+		Long:  "Create a workspace. Its name consists of lower-case letters, digits and -.\nThis requires an admin of the mesh. With --json: api.WorkspaceInfo.",
+		Example: `  tunemesh workspace create vision
+  tunemesh workspace create vision --running-jobs 4 --gpu-hours 500 --storage 200GB`,
+		Args: app.ExactArgs("WORKSPACE"),
+		RunE: a.OnWorkspaces(func(c *app.Call, m app.WorkspaceMesh) error {
+			change, err := q.change(c.Cmd)
+			if err != nil {
+				return err
+			}
+			r := api.WorkspaceRequest{Name: c.Args[0], Quota: api.Quota{RunningJobs: q.jobs, GPUHours: q.hours}}
+			if change.StorageBytes != nil {
+				r.Quota.StorageBytes = *change.StorageBytes
+			}
+			w, err := m.CreateWorkspace(c.Ctx, r)
+			if err != nil || c.JSON {
+				return printWorkspace(c, w, err)
+			}
+			fmt.Fprintf(c.Out, "Workspace %s is ready.\n", w.Name)
+			fmt.Fprintf(c.Err, "Add members: tunemesh workspace add %s E-MAIL --role editor\n", w.Name)
+			return nil
+		}),
+	}
+	q.define(c)
+	return c
+}
+
+func workspaceQuota(a *app.App) *cobra.Command {
+	var q quotaFlags
+	c := &cobra.Command{
+		Use:   "quota WORKSPACE",
+		Short: "Change the quota of a workspace",
+		Long: `Change the quota of a workspace. Limits that you do not name stay. This requires an
+admin of the mesh.
+
+When too many jobs run, others wait. When the GPU-hours or the storage are used up, new jobs are
+refused, and with the storage uploads too; running jobs continue.
+With --json: api.WorkspaceInfo.`,
+		Example: `  tunemesh workspace quota vision --gpu-hours 800
+  tunemesh workspace quota vision --running-jobs 0`,
+		Args:              app.ExactArgs("WORKSPACE"),
+		ValidArgsFunction: a.Complete(app.WorkspaceNames),
+		RunE: a.OnWorkspaces(func(c *app.Call, m app.WorkspaceMesh) error {
+			change, err := q.change(c.Cmd)
+			if err != nil {
+				return err
+			}
+			if change == (api.QuotaChange{}) {
+				return app.Usage(c.Cmd, "name a limit: --running-jobs, --gpu-hours or --storage")
+			}
+			w, err := m.ChangeQuota(c.Ctx, c.Args[0], change)
+			return printWorkspace(c, w, err)
+		}),
+	}
+	q.define(c)
+	return c
+}
+
+func workspaceAdd(a *app.App) *cobra.Command {
+	role := string(api.MemberEditor)
+	c := &cobra.Command{
+		Use:   "add WORKSPACE USER",
+		Short: "Add a member, or change the role of one",
+		Long: `Add somebody with an account to a workspace, or change the role of a member. USER is
+an e-mail address or the id of an account. This requires an admin of the workspace.
+With --json: api.WorkspaceInfo.`,
+		Example: `  tunemesh workspace add vision anna@example.org
+  tunemesh workspace add vision ben@example.org --role viewer`,
+		Args:              app.ExactArgs("WORKSPACE", "USER"),
+		ValidArgsFunction: a.Complete(app.WorkspaceNames),
+		RunE: a.OnWorkspaces(func(c *app.Call, m app.WorkspaceMesh) error {
+			w, err := m.SetMember(c.Ctx, c.Args[0], c.Args[1], api.MemberRole(role))
+			return printWorkspace(c, w, err)
+		}),
+	}
+	c.Flags().StringVar(&role, "role", role, "viewer, editor or admin")
+	_ = c.RegisterFlagCompletionFunc("role", app.Fixed("viewer", "editor", "admin"))
+	return c
+}
+
+func workspaceRemove(a *app.App) *cobra.Command {
+	return &cobra.Command{
+		Use:               "remove WORKSPACE USER",
+		Short:             "Remove a member",
+		Long:              "Remove a member from a workspace. What they created stays. This requires an admin of the workspace.\nWith --json: api.WorkspaceInfo.",
+		Example:           "  tunemesh workspace remove vision anna@example.org",
+		Args:              app.ExactArgs("WORKSPACE", "USER"),
+		ValidArgsFunction: a.Complete(app.WorkspaceNames),
+		RunE: a.OnWorkspaces(func(c *app.Call, m app.WorkspaceMesh) error {
+			w, err := m.RemoveMember(c.Ctx, c.Args[0], c.Args[1])
+			return printWorkspace(c, w, err)
+		}),
+	}
+}
+
+func workspaceDelete(a *app.App) *cobra.Command {
+	return &cobra.Command{
+		Use: "delete WORKSPACE", Aliases: []string{"rm"},
+		Short:             "Delete an empty workspace",
+		Long:              "Delete a workspace that has no jobs, datasets and private models. Tokens that are\nlimited to it are revoked. This requires an admin of the mesh.\nWith --json: {\"deleted\": NAME}.",
+		Example:           "  tunemesh workspace delete vision",
+		Args:              app.ExactArgs("WORKSPACE"),
+		ValidArgsFunction: a.Complete(app.WorkspaceNames),
+		RunE: a.OnWorkspaces(func(c *app.Call, m app.WorkspaceMesh) error {
+			if err := m.DeleteWorkspace(c.Ctx, c.Args[0]); err != nil {
+				return err
+			}
+			if c.JSON {
+				return c.PrintJSON(map[string]string{"deleted": c.Args[0]})
+			}
+			fmt.Fprintf(c.Err, "Workspace %s is deleted.\n", format.Clean(c.Args[0]))
+			return nil
+		}),
+	}
+}

@@ -1,0 +1,57 @@
+package ai
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/cli/app"
+	"github.com/tunemesh/tunemesh/cli/disk"
+)
+
+// TakeSuggestion changes the settings of a job as the assistant suggests. Settings that the user has
+// chosen stay.
+func TakeSuggestion(c *app.Call, spec *api.JobSpec) error {
+	if spec.DatasetID == "-" {
+		return app.Invalid("save the data in a file first", "--suggested cannot read standard input")
+	}
+	advice, err := suggest(c, *spec, 0)
+	if err != nil {
+		return err
+	}
+	if len(advice.ConfigPatch) == 0 {
+		return nil
+	}
+	c.Remark("Suggested: ", advice.Text)
+	spec.Config, err = api.MergePatch(advice.ConfigPatch, spec.Config)
+	return err
+}
+
+// ShortAdvice says in one line if the assistant would choose other settings than the automatic ones. It
+// never delays or prevents a job for long: without an answer, it says nothing.
+func ShortAdvice(c *app.Call, spec api.JobSpec, src *disk.Source) {
+	mesh, ok := c.Mesh.(app.Adviser)
+	if !ok {
+		return
+	}
+	r := api.ConfigRequest{Config: spec.Config, DatasetID: spec.DatasetID}
+	if src != nil {
+		if c.Submitted == nil {
+			return
+		}
+		r.DatasetID, r.Data = "", c.Submitted
+	}
+	advice, err := mesh.SuggestConfig(c.Ctx, r)
+	if err != nil || len(advice.Settings) == 0 {
+		return
+	}
+	var parts []string
+	for _, s := range advice.Settings {
+		if s.Field == "training.epochs" || s.Field == "training.rank" || s.Field == "training.learning_rate" && strings.Contains(s.Reason, "job_") {
+			parts = append(parts, s.Field+"="+s.Value)
+		}
+	}
+	if reason := advice.Settings[0].Reason; len(parts) > 0 && !strings.HasPrefix(reason, "the default") {
+		c.Remark("Advice: ", fmt.Sprintf("%s would fit better: %s. Use it with --suggested.", strings.Join(parts, ", "), reason))
+	}
+}

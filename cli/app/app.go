@@ -1,0 +1,114 @@
+package app
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/cli/format"
+)
+
+// Options configures the client commands. The zero value is right for the real
+// program; tests replace parts of it.
+type Options struct {
+	// Version is the version of this program.
+	Version api.Version
+	// Open opens a connection to a mesh; nil uses the real client.
+	Open func(Context) (Mesh, error)
+	// HTTP sends the requests of the real client; nil uses the client's default.
+	HTTP *http.Client
+	// Now is the clock. Times are shown in its location.
+	Now func() time.Time
+	// Getenv reads the environment.
+	Getenv func(string) string
+	// Screen describes an output; nil asks the operating system.
+	ScreenOf func(io.Writer) Screen
+	// NewClusterSecret generates a cluster secret for `token new-cluster`; nil omits
+	// the command.
+	NewClusterSecret func() string
+	// InitialToken derives the first token with a role from a cluster secret for `token initial`; nil
+	// omits the command.
+	InitialToken func(clusterSecret string, role api.Role) (string, error)
+	// Recover implements `cluster recover`; nil omits the command.
+	Recover Recoverer
+	// ThrowAway implements `backup drill`; nil omits the command.
+	ThrowAway func(ctx context.Context) (ThrowAway, error)
+	// Import prepares models for `model import`; nil omits the command.
+	Import Importer
+	// Preview implements `dataset preview`; nil omits the command.
+	Preview Previewer
+	// Names finds names for `dataset redact`; nil omits the command.
+	Names NameFinder
+	// Load loads models for `chat`; nil omits the command.
+	Load Loader
+}
+
+// App is the state that all commands share.
+type App struct {
+	Options
+	Servers []string
+	Token   string
+	JSON    bool
+	// workspace is that of --workspace.
+	Workspace string
+	waiting   func(why *api.Problem, d time.Duration) // tells the user that a rate limit was reached
+}
+
+// New fills in the defaults of the options.
+func New(o Options) *App {
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	if o.Getenv == nil {
+		o.Getenv = os.Getenv
+	}
+	if o.ScreenOf == nil {
+		o.ScreenOf = func(w io.Writer) Screen { return ScreenOf(w, o.Getenv) }
+	}
+	return &App{Options: o}
+}
+
+// Call is one execution of a command.
+type Call struct {
+	*App
+	Ctx    context.Context
+	Cmd    *cobra.Command
+	Args   []string
+	Out    io.Writer // results
+	Err    io.Writer // progress and notes
+	Screen Screen    // of out
+	Mesh   Mesh
+	// submitted is the size of the data that job submit has read.
+	Submitted *api.PlanData
+}
+
+// Offline wraps a command that needs no connection.
+func (a *App) Offline(run func(*Call) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		c := &Call{App: a, Ctx: cmd.Context(), Cmd: cmd, Args: args, Out: cmd.OutOrStdout(), Err: cmd.ErrOrStderr()}
+		if c.Ctx == nil {
+			c.Ctx = context.Background()
+		}
+		c.Screen = a.ScreenOf(c.Out)
+		a.waiting = func(why *api.Problem, _ time.Duration) {
+			fmt.Fprintln(c.Err, UpperFirst(format.Clean(why.Detail))+". Waiting.")
+		}
+		return run(c)
+	}
+}
+
+// Online wraps a command that talks to the mesh.
+func (a *App) Online(run func(*Call) error) func(*cobra.Command, []string) error {
+	return a.Offline(func(c *Call) error {
+		if err := c.Dial(); err != nil {
+			return err
+		}
+		return run(c)
+	})
+}

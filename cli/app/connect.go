@@ -1,0 +1,161 @@
+package app
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/client"
+)
+
+// WithCA returns a token in the form that also identifies the cluster.
+func WithCA(token string, ca []byte) string {
+	return api.JoinToken{CA: ca, Role: api.RoleUser, Bearer: token}.String()
+}
+
+// renewal returns a function that gets the next access token of a saved login and saves it, or nil for
+// logins with a token that lasts.
+func (a *App) renewal(target Context) func(context.Context) (string, error) {
+	if target.Refresh == "" {
+		return nil
+	}
+	return func(ctx context.Context) (string, error) {
+		old, err := api.ParseToken(target.Token)
+		if err != nil {
+			return "", err
+		}
+		m := client.New(client.Config{Servers: target.Servers(), CA: old.CA, HTTP: a.HTTP, UserAgent: "tunemesh-cli/" + a.Version.Version})
+		defer m.Close()
+		in, err := m.Refresh(ctx, target.Refresh)
+		if err != nil {
+			return "", err
+		}
+		token := WithCA(in.Token, old.CA)
+		if path, err := ContextPath(a.Getenv); err == nil {
+			_ = replaceToken(path, target.Refresh, token) // the next command can renew it again
+		}
+		return token, nil
+	}
+}
+
+// replaceToken replaces the access token of a saved login.
+func replaceToken(path, refresh, token string) error {
+	saved, err := LoadLogins(path)
+	if err != nil {
+		return err
+	}
+	found := false
+	replace := func(c *Context) {
+		if c.Refresh == refresh {
+			c.Token, found = token, true
+		}
+	}
+	replace(&saved.Context)
+	for i := range saved.Others {
+		replace(&saved.Others[i])
+	}
+	if !found {
+		return nil
+	}
+	return SaveLogins(path, saved)
+}
+
+// MeshFlags adds the flags that say which mesh to talk to.
+func (a *App) MeshFlags(flags *pflag.FlagSet) {
+	flags.StringSliceVar(&a.Servers, "server", nil, "base `URL` of a server; separate several with commas (TUNEMESH_SERVER)")
+	flags.StringVar(&a.Token, "token", "", "access token; TUNEMESH_TOKEN keeps it out of the process list")
+}
+
+// Dial connects and checks once that a server answers, so that a user who forgot to
+// start the mesh does not have to wait for the client's retries.
+func (c *Call) Dial() error {
+	target, err := c.Target()
+	if err != nil {
+		return err
+	}
+	if c.Mesh, err = c.Connect(target, 0); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(c.Ctx, 10*time.Second)
+	defer cancel()
+	for range target.Servers() {
+		if err = c.Mesh.Ready(ctx); err == nil || !IsUnreachable(err) {
+			return nil // a server answers, even if it is not ready yet
+		}
+	}
+	return err
+}
+
+// Connect creates the client, which retries failed requests up to retries times.
+func (a *App) Connect(target Context, retries int) (Mesh, error) {
+	if a.Open != nil {
+		return a.Open(target)
+	}
+	return client.New(client.Config{
+		Servers: target.Servers(), Token: target.Token, HTTP: a.HTTP, Retries: retries, Renew: a.renewal(target), Waiting: a.waiting,
+		UserAgent: "tunemesh-cli/" + a.Version.Version,
+		Workspace: a.Home(),
+	}), nil
+}
+
+// Home returns the workspace that the user has chosen, or "".
+func (a *App) Home() string { return cmp.Or(a.Workspace, a.Getenv("TUNEMESH_WORKSPACE")) }
+
+// Target returns the mesh to talk to. Flags take precedence over the environment,
+// and the environment over the context file.
+func (a *App) Target() (Context, error) {
+	t := Context{Server: strings.Join(a.Servers, ","), Token: a.Token}
+	if t.Server == "" {
+		t.Server = a.Getenv("TUNEMESH_SERVER")
+	}
+	if t.Token == "" {
+		t.Token = a.Getenv("TUNEMESH_TOKEN")
+	}
+	if t.Server == "" || t.Token == "" {
+		path, err := ContextPath(a.Getenv)
+		if err != nil {
+			return t, err
+		}
+		saved, err := LoadLogins(path)
+		if err != nil {
+			return t, err
+		}
+		if t.Server == "" {
+			t.Server = saved.Server
+		}
+		if t.Token == "" {
+			login := saved.loginFor(t.Servers())
+			t.Token, t.Refresh = login.Token, login.Refresh
+		}
+	}
+	if len(t.Servers()) == 0 {
+		return t, &Error{Code: ExitUnreachable, Title: "no server configured", Hint: "start one on this machine with `tunemesh dev`, or set a server with --server, TUNEMESH_SERVER or `tunemesh login`"}
+	}
+	for _, s := range t.Servers() {
+		if err := checkServer(s); err != nil {
+			return t, err
+		}
+	}
+	return t, nil
+}
+
+func checkServer(s string) error {
+	u, err := url.Parse(s)
+	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
+		return &Error{Code: ExitUsage, Title: fmt.Sprintf("invalid server address %q", Clip(s)), Hint: "write it as http://HOST:PORT or https://HOST:PORT"}
+	}
+	return nil
+}
+
+// WorkspaceFlag adds the flag that chooses a workspace.
+func (a *App) WorkspaceFlag(c *cobra.Command) {
+	c.PersistentFlags().StringVar(&a.Workspace, "workspace", "", "`name` of the workspace for what you create, and the only one to list (TUNEMESH_WORKSPACE)")
+	_ = c.RegisterFlagCompletionFunc("workspace", a.Complete(WorkspaceNames))
+}

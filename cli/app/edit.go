@@ -1,0 +1,61 @@
+package app
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tunemesh/tunemesh/api"
+)
+
+// EditCommand returns a command that changes what people see of something. answer is what --json
+// prints.
+func (a *App) EditCommand(c *cobra.Command, k Kind, list Completer, answer string, edit func(*Call, api.Edit) (any, error)) *cobra.Command {
+	var name, notes string
+	var labels []string
+	c.Long = c.Short + ".\nWith --json: " + answer + "."
+	c.ValidArgsFunction = a.Complete(list)
+	c.RunE = a.Online(Naming(func(c *Call) error {
+		var e api.Edit
+		flags := c.Cmd.Flags()
+		if flags.Changed("name") {
+			e.Name = &name
+		}
+		if flags.Changed("notes") {
+			e.Notes = &notes
+		}
+		for _, l := range labels {
+			key, value, set := strings.Cut(l, "=")
+			if key == "" {
+				return Usage(c.Cmd, "invalid --label %q: write KEY=VALUE, or KEY to remove it", Clip(l))
+			}
+			if e.Labels == nil {
+				e.Labels = map[string]*string{}
+			}
+			if e.Labels[key] = nil; set {
+				e.Labels[key] = &value
+			}
+		}
+		if e.Name == nil && e.Notes == nil && e.Labels == nil {
+			return Usage(c.Cmd, "nothing to change: see the flags")
+		}
+		out, err := edit(c, e)
+		if err != nil {
+			return err
+		}
+		if c.JSON {
+			return c.PrintJSON(out)
+		}
+		fmt.Fprintf(c.Out, "Changed %s.\n", Clip(c.Args[0]))
+		return nil
+	}, k.ToDelete())) // the whole name, because nothing asks before it changes
+	c.Flags().StringVar(&notes, "notes", "", "`text` for people")
+	if k.what != Models.what {
+		c.Flags().StringVar(&name, "name", "", "new `name`")
+	}
+	if k.what == Jobs.what {
+		c.Flags().StringArrayVar(&labels, "label", nil, "set a label, `KEY=VALUE`, or remove it, KEY; can be repeated")
+	}
+	return c
+}

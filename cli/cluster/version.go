@@ -1,0 +1,132 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/cli/app"
+)
+
+// versions is the JSON output of the command.
+type versions struct {
+	Client api.Version `json:"client"`
+	// Server is the version of the first server that answered.
+	Server  *api.Version    `json:"server,omitempty"`
+	Servers []serverVersion `json:"servers,omitempty"`
+}
+
+type serverVersion struct {
+	URL     string       `json:"url"`
+	Version *api.Version `json:"version,omitempty"`
+	Error   string       `json:"error,omitempty"`
+}
+
+func VersionCommand(a *app.App) *cobra.Command {
+	var clientOnly bool
+	c := &cobra.Command{
+		Use:   "version",
+		Short: "Show the versions of this program and the servers",
+		Long: `Show the versions of this program and of all servers. The command succeeds even if a
+server does not answer.
+With --json: {"client": api.Version, "server": api.Version or absent, "servers": [{"url", "version"
+or "error"}]}.`,
+		Example: `  tunemesh version
+  tunemesh version --client --json`,
+		Args: app.NoArgs,
+		RunE: a.Offline(func(c *app.Call) error {
+			v := versions{Client: c.Version}
+			remark := ""
+			if !clientOnly {
+				v.Servers, remark = serverVersions(c)
+			}
+			for _, s := range v.Servers {
+				if v.Server == nil {
+					v.Server = s.Version
+				}
+			}
+			if c.JSON {
+				return c.PrintJSON(v)
+			}
+			f := app.Facts{C: c}
+			f.Add("Client", versionText(v.Client))
+			f.Add("Server", remark)
+			for _, s := range v.Servers {
+				text := strings.TrimSuffix(s.Error, " at "+s.URL)
+				if s.Version != nil {
+					text = versionText(*s.Version)
+				}
+				if len(v.Servers) > 1 {
+					text = s.URL + ": " + text
+				}
+				f.Add("Server", text)
+			}
+			f.Print()
+			return nil
+		}),
+	}
+	c.Flags().BoolVar(&clientOnly, "client", false, "show only the version of this program")
+	return c
+}
+
+// versionTime limits the wait for servers.
+const versionTime = 3 * time.Second
+
+// serverVersions asks all servers for their versions: those of --server or the login, and the others
+// that they know. If there is nobody to ask, it returns the reason.
+func serverVersions(c *app.Call) (list []serverVersion, reason string) {
+	target, err := c.Target()
+	if err != nil {
+		return nil, app.Explain(err).Title
+	}
+	ctx, cancel := context.WithTimeout(c.Ctx, versionTime)
+	defer cancel()
+	urls := target.Servers()
+	if mesh, err := c.Connect(target, -1); err == nil {
+		if m, ok := mesh.(app.ClusterMesh); ok {
+			peers, _ := m.Peers(ctx) // without a token, only the known servers are asked
+			for _, p := range peers {
+				if p.URL != "" && !slices.Contains(urls, p.URL) {
+					urls = append(urls, p.URL)
+				}
+			}
+		}
+	}
+	list = make([]serverVersion, len(urls))
+	var asking sync.WaitGroup
+	for i, url := range urls {
+		asking.Go(func() { list[i] = versionOf(c, app.Context{Server: url, Token: target.Token}) })
+	}
+	asking.Wait()
+	return list, ""
+}
+
+func versionOf(c *app.Call, target app.Context) serverVersion {
+	ctx, cancel := context.WithTimeout(c.Ctx, versionTime)
+	defer cancel()
+	out := serverVersion{URL: target.Server}
+	mesh, err := c.Connect(target, -1)
+	if err == nil {
+		var v api.Version
+		if v, err = mesh.Version(ctx); err == nil {
+			out.Version = &v
+			return out
+		}
+	}
+	out.Error = app.Explain(err).Title
+	return out
+}
+
+func versionText(v api.Version) string {
+	s := "tunemesh " + v.Version
+	if v.Commit != "" {
+		s += " (" + v.Commit + ")"
+	}
+	return fmt.Sprintf("%s, %s, protocol %d", s, v.Go, v.Protocol)
+}

@@ -1,0 +1,104 @@
+package datasets
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/cli/app"
+	"github.com/tunemesh/tunemesh/cli/disk"
+	"github.com/tunemesh/tunemesh/cli/jobconfig"
+	"github.com/tunemesh/tunemesh/internal/human"
+)
+
+// checkUpload tells what a job with default settings would make of a file, and reports whether it
+// can use the file. It refuses nothing, because a job can have other settings, or a pipeline that
+// reads any file.
+func checkUpload(c *app.Call, src *disk.Source) (usable bool, err error) {
+	spec := api.JobSpec{}
+	if err := jobconfig.ApplyPolicy(c, &spec); err != nil {
+		return false, err
+	}
+	p, err := c.Preview(c.Ctx, app.PreviewRequest{File: src.Path, Name: src.Name, Config: spec.Config})
+	var refused *app.Error
+	switch {
+	case c.Ctx.Err() != nil:
+		return false, c.Ctx.Err()
+	case errors.As(err, &refused):
+		wouldFail(c, refused.Title, refused.Hint)
+	case err != nil:
+		return false, err
+	default:
+		c.Remark("Found: ", found(p))
+		printWarnings(c, p)
+		if len(p.Faults) > 0 {
+			wouldFail(c, p.Faults[0].Message, p.Faults[0].Hint)
+		}
+		return len(p.Faults) == 0, nil
+	}
+	return false, nil
+}
+
+func wouldFail(c *app.Call, message, hint string) {
+	c.Remark("A job with default settings would fail: ", message)
+	c.Remark("Hint: ", hint)
+}
+
+// CheckJob reads the data of a job as its stages will, and returns an error if they would refuse
+// it. It checks only the default pipeline, since another one can read any file. Without a source,
+// the data are in the mesh. They are then checked if that takes little time.
+func CheckJob(c *app.Call, spec api.JobSpec, src *disk.Source) error {
+	if c.Preview == nil || spec.Pipeline != nil {
+		return nil
+	}
+	if src == nil {
+		_, refused, err := Measure(c, spec)
+		return errors.Join(err, refused)
+	}
+	r := app.PreviewRequest{File: src.Path, Name: src.Name, Config: spec.Config}
+	config, err := contract.ParseConfig(spec.Config, false)
+	if err != nil {
+		return nil // the server names the field
+	}
+	if config.Model != "" && config.Model != bundledModel {
+		dir, err := os.MkdirTemp("", "tunemesh-check-")
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(dir)
+		if r.ModelDir, err = previewModel(c, config.Model, filepath.Join(dir, "model")); err != nil {
+			return err
+		}
+	}
+	p, err := c.Preview(c.Ctx, r)
+	return reportData(c, p, err)
+}
+
+// reportData tells what a preview found, and returns an error if a job would fail on the data.
+func reportData(c *app.Call, p *contract.Preview, err error) error {
+	if err != nil {
+		return err
+	}
+	c.Remark("Data: ", found(p))
+	c.Submitted = &api.PlanData{Samples: p.Samples, Tokens: p.Tokens}
+	printWarnings(c, p)
+	if len(p.Faults) > 0 {
+		return app.Invalid(p.Faults[0].Hint, "the job would fail on its data: %s", p.Faults[0].Message)
+	}
+	return nil
+}
+
+// found describes a dataset in one line.
+func found(p *contract.Preview) string {
+	return fmt.Sprintf("%s, %s rows, task %s (%s)", p.Format, human.Count(p.Rows), p.Task, p.TaskWhy)
+}
+
+// printWarnings prints the warnings of a preview.
+func printWarnings(c *app.Call, p *contract.Preview) {
+	for _, w := range p.Warnings {
+		c.Remark("Warning: ", w)
+	}
+}

@@ -1,0 +1,171 @@
+package jobs
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/cli/ai"
+	"github.com/tunemesh/tunemesh/cli/app"
+	"github.com/tunemesh/tunemesh/cli/format"
+	"github.com/tunemesh/tunemesh/cli/summary"
+	"github.com/tunemesh/tunemesh/cli/table"
+	"github.com/tunemesh/tunemesh/cli/view"
+	"github.com/tunemesh/tunemesh/internal/human"
+)
+
+func jobShow(a *app.App) *cobra.Command {
+	return &cobra.Command{
+		Use: "show JOB", Aliases: []string{"get"},
+		Short: "Show a job and its stages",
+		Long: `Show a job: the state of its stages, why a stage is waiting, errors and metrics, and
+what the assistant makes of them. For a finished job, compare the base model with
+the tuned one. With --json: api.JobDetail.`,
+		Example: `  tunemesh job show job_01JDCK3V5W8M2N4P6Q7R8S9T0V
+  tunemesh job show job_01JDCK3V5W8M2N4P6Q7R8S9T0V --json | jq '.stages[] | {name, state}'`,
+		Args:              app.ExactArgs("JOB"),
+		ValidArgsFunction: a.Complete(app.JobIDs),
+		RunE: a.Online(app.Naming(func(c *app.Call) error {
+			job, err := c.Mesh.Job(c.Ctx, c.Args[0])
+			if err != nil {
+				return err
+			}
+			if c.JSON {
+				return c.PrintJSON(job)
+			}
+			names := nodeNames(c)
+			job.Stages = slices.Clone(job.Stages)
+			for i, s := range job.Stages {
+				job.Stages[i].NodeID = cmp.Or(names[s.NodeID], s.NodeID)
+			}
+			printJob(c, job)
+			if err := printStages(c, job); err != nil {
+				return err
+			}
+			printWaits(c, job)
+			printErrors(c, job)
+			printMetrics(c, job)
+			ai.PrintAdviceOn(c, job)
+			if job.State == api.JobSucceeded {
+				fmt.Fprintln(c.Out)
+				return printSummary(c, job)
+			}
+			return nil
+		}, app.Jobs)),
+	}
+}
+
+// nodeNames returns the names of the nodes by id. It is empty if the mesh does not tell, because an id
+// will do.
+func nodeNames(c *app.Call) map[string]string {
+	names := map[string]string{}
+	list, err := c.Mesh.Nodes(c.Ctx)
+	if err != nil {
+		return names
+	}
+	for _, n := range list {
+		names[n.ID] = n.Name
+	}
+	return names
+}
+
+func printJob(c *app.Call, job api.JobDetail) {
+	f := app.Facts{C: c}
+	f.Add("Job", job.ID)
+	f.Add("Name", job.Name)
+	f.Add("Workspace", job.Workspace)
+	f.Add("State", string(job.State))
+	f.Add("Reason", job.Reason)
+	if job.State != api.JobSucceeded { // otherwise the summary has it
+		f.Add("Result", summary.Verdict(job).Text)
+	}
+	f.Add("Dataset", job.DatasetID)
+	f.Add("Model", job.Model)
+	if job.Priority != 0 {
+		f.Add("Priority", fmt.Sprint(job.Priority))
+	}
+	f.Add("Labels", app.Labels(job.Labels))
+	f.Add("Config", string(job.Config))
+	f.Add("Submitted", c.When(job.CreatedAt)+app.By(job.Owner.Name))
+	if job.StartedAt != nil {
+		f.Add("Time", human.Span(job.StartedAt, job.FinishedAt, c.Now()))
+	}
+	f.Print()
+	fmt.Fprintln(c.Out)
+}
+
+func printStages(c *app.Call, job api.JobDetail) error {
+	t := table.Table{Columns: []table.Column{{Title: "STAGE", Shrink: 10}, {Title: "STATE", Paint: c.Screen.Style.State}, {Title: "ATTEMPT", Right: true}, {Title: "NODE", Shrink: 10}, {Title: "TIME", Right: true}, {Title: "ARTIFACTS", Right: true}, {Title: "CHECKPOINTS", Shrink: 11}}}
+	for _, s := range job.Stages {
+		attempt, artifacts, checkpoints := "", "", ""
+		if s.Attempt > 0 {
+			attempt = fmt.Sprint(s.Attempt)
+		}
+		if len(s.Artifacts) > 0 {
+			artifacts = fmt.Sprint(len(s.Artifacts))
+		}
+		if n := len(s.Checkpoints); n > 0 {
+			checkpoints = fmt.Sprintf("%d, last %s", n, s.Checkpoints[n-1].Name)
+		}
+		t.Row(s.Name, string(s.State), attempt, s.NodeID, human.Span(s.StartedAt, s.FinishedAt, c.Now()), artifacts, checkpoints)
+	}
+	return c.Table(&t)
+}
+
+func printWaits(c *app.Call, job api.JobDetail) {
+	first := true
+	for _, s := range job.Stages {
+		why := view.Waiting(job, s, c.Now())
+		if why == "" || job.State.Terminal() {
+			continue
+		}
+		if first {
+			fmt.Fprintf(c.Out, "\n%s\n", c.Screen.Style.Bold("Waiting"))
+			first = false
+		}
+		fmt.Fprintln(c.Out, format.Indent("  "+s.Name+": ", format.Clean(why), c.Screen.Width))
+	}
+}
+
+// printErrors shows the errors of failed stages and of stages that are retried.
+func printErrors(c *app.Call, job api.JobDetail) {
+	for _, s := range job.Stages {
+		if s.Error == nil || s.State.Done() {
+			continue
+		}
+		what := "failed"
+		if s.State != api.StageFailed {
+			what = "failed earlier"
+		}
+		fmt.Fprintf(c.Out, "\n%s\n", c.Screen.Style.Bold(fmt.Sprintf("Stage %s %s (%s, %s)", s.Name, what, human.Plural(max(s.Tries, 1), "attempt"), s.Error.Class)))
+		for _, line := range view.ErrorLines(*s.Error, c.Screen.Width-2, c.Screen.Style) {
+			fmt.Fprintln(c.Out, "  "+line)
+		}
+	}
+	if job.State == api.JobFailed {
+		fmt.Fprintf(c.Out, "\nDetails: tunemesh job dead-letters %s\n", job.ID)
+	}
+}
+
+func printMetrics(c *app.Call, job api.JobDetail) {
+	first := true
+	for _, s := range job.Stages {
+		if len(s.Metrics) == 0 {
+			continue
+		}
+		if first {
+			fmt.Fprintf(c.Out, "\n%s\n", c.Screen.Style.Bold("Metrics"))
+			first = false
+		}
+		var parts []string
+		for _, name := range slices.Sorted(maps.Keys(s.Metrics)) {
+			parts = append(parts, format.Clean(metricText(name, s.Metrics[name])))
+		}
+		fmt.Fprintln(c.Out, format.Indent("  "+s.Name+": ", strings.Join(parts, ", "), c.Screen.Width))
+	}
+}

@@ -1,0 +1,115 @@
+package nodes
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/cli/app"
+	"github.com/tunemesh/tunemesh/cli/format"
+)
+
+// nodeVerb returns a command that changes one node.
+func nodeVerb(a *app.App, use, short, long, done string, change func(*app.Call, context.Context, app.ClusterMesh, string) (api.Node, error)) *cobra.Command {
+	return &cobra.Command{
+		Use:               use + " NODE",
+		Short:             short,
+		Long:              long + "\nWith --json: api.Node.",
+		Example:           "  tunemesh node " + use + " node_5f0c2b9a7e31",
+		Args:              app.ExactArgs("NODE"),
+		ValidArgsFunction: a.Complete(app.NodeIDs),
+		RunE: a.OnCluster(func(c *app.Call, m app.ClusterMesh) error {
+			n, err := findNode(c, c.Args[0])
+			if err != nil {
+				return err
+			}
+			changed, err := change(c, c.Ctx, m, n.ID)
+			if err != nil {
+				return err
+			}
+			if c.JSON {
+				return c.PrintJSON(changed)
+			}
+			fmt.Fprintf(c.Out, "%s (%s) %s\n", n.ID, format.Clean(n.Name), done)
+			return nil
+		}),
+	}
+}
+
+func nodeJoining(a *app.App) []*cobra.Command {
+	return []*cobra.Command{
+		nodeVerb(a, "approve", "Approve a new node", "Allow a new or rejected node to run attempts.", "is approved.",
+			func(_ *app.Call, ctx context.Context, m app.ClusterMesh, id string) (api.Node, error) {
+				return m.ApproveNode(ctx, id)
+			}),
+		nodeVerb(a, "reject", "Reject a node", "Place no attempts on a node until it is approved. Running attempts continue until they end.", "is rejected.",
+			func(_ *app.Call, ctx context.Context, m app.ClusterMesh, id string) (api.Node, error) {
+				return m.RejectNode(ctx, id)
+			}),
+		nodeVerb(a, "cordon", "Stop placing attempts on a node", "Stop placing attempts on a node. Running attempts continue until they end.", "accepts no new attempts.",
+			func(c *app.Call, ctx context.Context, _ app.ClusterMesh, id string) (api.Node, error) {
+				return c.Mesh.DrainNode(ctx, id, true)
+			}),
+		nodeVerb(a, "uncordon", "Place attempts on a node again", "Place attempts on a cordoned or drained node again.", "accepts attempts again.",
+			func(c *app.Call, ctx context.Context, _ app.ClusterMesh, id string) (api.Node, error) {
+				return c.Mesh.DrainNode(ctx, id, false)
+			}),
+		nodeRemove(a),
+	}
+}
+
+func nodeRemove(a *app.App) *cobra.Command {
+	var force bool
+	remove := nodeVerb(a, "remove", "Remove a node from the mesh", `Remove a node and its credential. To join again, the node needs a new token.
+
+If something runs on the node, drain it first: tunemesh node drain ID --wait. If the node is gone
+for good, use --force: its stages continue on other nodes at once, from their last checkpoints.`, "is removed.",
+		func(_ *app.Call, ctx context.Context, m app.ClusterMesh, id string) (api.Node, error) {
+			return api.Node{ID: id}, m.RemoveNode(ctx, id, force)
+		})
+	remove.Flags().BoolVar(&force, "force", false, "remove a node that is gone, and move its stages to other nodes now")
+	return remove
+}
+
+func nodeLimit(a *app.App) *cobra.Command {
+	var all bool
+	c := &cobra.Command{
+		Use:   "limit NODE WORKSPACE...",
+		Short: "Let a node run only jobs of some workspaces",
+		Long: `Let a node run only jobs of some workspaces. Running attempts of others continue
+until they end. The members of other workspaces do not see the node any more. With
+--all, the node runs all jobs again. This requires an admin of the mesh. With
+--json: api.Node.`,
+		Example: `  tunemesh node limit ws-anna vision
+  tunemesh node limit ws-anna --all`,
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: a.Complete(app.NodeIDs),
+		RunE: a.OnWorkspaces(func(c *app.Call, m app.WorkspaceMesh) error {
+			names := c.Args[1:]
+			if all == (len(names) > 0) {
+				return app.Usage(c.Cmd, "name one or more workspaces, or use --all")
+			}
+			n, err := findNode(c, c.Args[0])
+			if err != nil {
+				return err
+			}
+			if n, err = m.LimitNode(c.Ctx, n.ID, names); err != nil {
+				return err
+			}
+			switch {
+			case c.JSON:
+				return c.PrintJSON(n)
+			case all:
+				fmt.Fprintf(c.Out, "%s runs jobs of all workspaces.\n", format.Clean(n.Name))
+			default:
+				fmt.Fprintf(c.Out, "%s runs only jobs of %s.\n", format.Clean(n.Name), strings.Join(n.Workspaces, ", "))
+			}
+			return nil
+		}),
+	}
+	c.Flags().BoolVar(&all, "all", false, "run jobs of all workspaces again")
+	return c
+}
