@@ -167,7 +167,7 @@ ui) #           the web UI in a real browser: first visit, lost server, size, gr
   (cd ui && npm ci && npm test)
   node --test test/ui/
   ;;
-bench-ui) #     a list of 10,000 runs and a curve of 100,000 steps in a real browser (RUNS=10000; STEPS=100000)
+bench-ui) #     a list of 10,000 jobs and a curve of 100,000 steps in a real browser (JOBS=10000; STEPS=100000)
   make build
   (cd ui && npm ci)
   node test/ui/speed.mjs

@@ -114,7 +114,7 @@ func runDemo(cmd *cobra.Command, keep string, sets []string) (err error) {
 	fmt.Fprintf(out, "\nThe demo took %.0f s.\n", time.Since(started).Seconds())
 	if keep != "" {
 		fmt.Fprintf(out, "\nTo explore the run, start its mesh again and open the link that it prints:\n\n  tunemesh dev --data-dir %s\n\n", keep)
-		fmt.Fprintf(out, "The run is then at http://%s/runs/%s\nTo talk to its model: tunemesh chat %s --base\n", devAddress, job.ID, job.ID)
+		fmt.Fprintf(out, "The job is then at http://%s/jobs/%s\nTo talk to its model: tunemesh chat %s --base\n", devAddress, job.ID, job.ID)
 	} else {
 		fmt.Fprintln(out, "Its data is deleted now. To keep it: tunemesh demo --keep FOLDER")
 	}

@@ -26,7 +26,7 @@ test("from an invitation to a login", { timeout: 10 * minute }, async () => {
   await accessible(admin, "the accounts");
 
   const limits = admin.getByRole("form", { name: "Limits" });
-  await limits.getByLabel("New runs").fill("20");
+  await limits.getByLabel("New jobs").fill("20");
   await Promise.all([admin.waitForResponse((r) => r.request().method() === "PATCH" && r.ok()), limits.getByRole("button", { name: "Save the limits" }).click()]);
   await admin.reload();
   await limits.locator("input[name=jobs][value='20']").waitFor();

@@ -44,11 +44,11 @@ test("from the link to a tuned model", { timeout: 15 * minute }, async () => {
 
   await page.getByRole("link", { name: "Train a model on this" }).click();
   await page.getByRole("heading", { name: "Where it runs" }).waitFor();
-  await accessible(page, "the form for a new run");
+  await accessible(page, "the form for a new job");
   await page.getByRole("button", { name: "Start" }).click();
 
   await page.getByRole("img", { name: /^Training loss/ }).waitFor({ timeout: 5 * minute });
-  await accessible(page, "a live run");
+  await accessible(page, "a live job");
   const before = await steps();
   await mesh.kill();
   await page.getByText("The server does not answer.").waitFor();
@@ -64,7 +64,7 @@ test("from the link to a tuned model", { timeout: 15 * minute }, async () => {
   const [download] = await Promise.all([page.waitForEvent("download", { timeout: 5 * minute }), link.click({ timeout: 5 * minute })]);
   const file = await readFile(await download.path());
   assert.equal(file.subarray(0, 4).toString(), "GGUF");
-  await accessible(page, "a finished run");
+  await accessible(page, "a finished job");
 
   await page.getByRole("link", { name: "Try the model" }).click();
   await page.locator(".offers button").first().click();
@@ -89,24 +89,24 @@ test("from the link to a tuned model", { timeout: 15 * minute }, async () => {
 
   await page.getByRole("link", { name: "Data", exact: true }).click();
   await page.getByRole("link", { name: "tickets.csv" }).click();
-  await page.getByRole("link", { name: "See its runs" }).click();
-  await page.getByText("Only runs on the data tickets.csv.").waitFor();
+  await page.getByRole("link", { name: "See its jobs" }).click();
+  await page.getByText("Only jobs on the data tickets.csv.").waitFor();
   await page.getByText(/^Finished in/).waitFor();
 
-  await page.getByRole("link", { name: "Runs", exact: true }).click();
+  await page.getByRole("link", { name: "Jobs", exact: true }).click();
   await page.getByText(/^Finished in/).waitFor();
-  await accessible(page, "the runs");
+  await accessible(page, "the jobs");
 
-  await page.getByRole("link", { name: "Machines", exact: true }).click();
+  await page.getByRole("link", { name: "Nodes", exact: true }).click();
   await page.getByRole("button", { name: /^Drain / }).click();
   await page.getByText("Drained: you can switch it off").waitFor();
   await page.getByRole("button", { name: /^Use again / }).click();
-  await page.getByRole("button", { name: "Add a machine" }).click();
+  await page.getByRole("button", { name: "Add a node" }).click();
   await page.getByText(/^TUNEMESH_TOKEN=\S+ tunemesh nodeagent --server http/).waitFor();
-  await accessible(page, "the machines");
+  await accessible(page, "the nodes");
   await page.getByRole("link", { name: "Failed", exact: true }).click();
-  await page.getByRole("heading", { name: "No failed runs" }).waitFor();
-  await accessible(page, "the failed runs");
+  await page.getByRole("heading", { name: "No failed jobs" }).waitFor();
+  await accessible(page, "the failed jobs");
   assert.deepEqual(errors, []);
 });
 

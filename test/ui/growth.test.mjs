@@ -1,7 +1,7 @@
 // A page that stays open does not grow, however much happens. MINUTES=20 plays a longer time.
 import { test } from "node:test";
 import assert from "node:assert/strict";
-import { manyRuns } from "./many-runs.mjs";
+import { manyJobs } from "./many-jobs.mjs";
 import { onMesh } from "./on-mesh.mjs";
 
 const minutes = Number(process.env.MINUTES ?? 1);
@@ -26,15 +26,15 @@ function bounded(what, first, last) {
   assert.ok(last.listeners < first.listeners * 1.2 + 50, `${what}: the listeners grew from ${first.listeners} to ${last.listeners}`);
 }
 
-test("the list of runs, while runs come and go", { timeout: (20 + 10 * minutes) * 60_000 }, async () => {
-  await manyRuns(mesh, 10);
+test("the list of jobs, while jobs come and go", { timeout: (20 + 10 * minutes) * 60_000 }, async () => {
+  await manyJobs(mesh, 10);
   const page = await mesh.visit(browser, "/");
   await page.getByRole("link", { name: "tickets, attempt" }).first().waitFor();
-  await manyRuns(mesh, 700); // what the page keeps of the latest runs is full
+  await manyJobs(mesh, 700); // what the page keeps of the latest jobs is full
   const first = await kept(page);
-  let runs = 0;
-  for (const end = Date.now() + minutes * 60_000; runs < 1500 || Date.now() < end; runs += 500) await manyRuns(mesh, 500);
-  bounded(`${runs} more runs`, first, await kept(page));
+  let jobs = 0;
+  for (const end = Date.now() + minutes * 60_000; jobs < 1500 || Date.now() < end; jobs += 500) await manyJobs(mesh, 500);
+  bounded(`${jobs} more jobs`, first, await kept(page));
 });
 
 /** Prints 2,000 steps and 6,000 lines at once, and then 100 steps and lines a second. */
@@ -46,10 +46,10 @@ awk 'function step(i) { printf "{\\"level\\":\\"METRIC\\",\\"step\\":%d,\\"loss\
     for (; ; i++) { step(i); print "step " i " is done"; if (i % 20 == 0) { fflush(); system("sleep 0.2") } }
   }'`;
 
-test("a run that reports all the time", { timeout: (20 + 2 * minutes) * 60_000 }, async () => {
+test("a job that reports all the time", { timeout: (20 + 2 * minutes) * 60_000 }, async () => {
   const dataset = await mesh.post("/datasets?name=t.csv", "text,label\na,b\n");
-  const run = await mesh.post("/jobs", { name: "long", dataset_id: dataset.id, pipeline: { stages: [{ name: "steps", command: ["sh", "-c", script] }] } });
-  const page = await mesh.visit(browser, `/runs/${run.id}`);
+  const job = await mesh.post("/jobs", { name: "long", dataset_id: dataset.id, pipeline: { stages: [{ name: "steps", command: ["sh", "-c", script] }] } });
+  const page = await mesh.visit(browser, `/jobs/${job.id}`);
   const chart = page.getByRole("img", { name: /^Training loss/ });
   const step = async () => Number((await chart.getAttribute("aria-label")).match(/at step ([\d,]+)\.$/)[1].replaceAll(",", ""));
   await chart.waitFor();
@@ -61,5 +61,5 @@ test("a run that reports all the time", { timeout: (20 + 2 * minutes) * 60_000 }
   const to = await step();
   assert.ok(to > from, `the curve stands still at step ${to}`);
   bounded(`${to - from} more steps`, first, await kept(page));
-  await mesh.post(`/jobs/${run.id}/cancel`, {});
+  await mesh.post(`/jobs/${job.id}/cancel`, {});
 });

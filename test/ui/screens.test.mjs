@@ -1,4 +1,4 @@
-// Every screen on a normal day of a lab: a run works, one waits for a machine, one has failed.
+// Every screen on a normal day of a lab: a job works, one waits for a node, one has failed.
 import { test } from "node:test";
 import assert from "node:assert/strict";
 import { accessible } from "./browser.mjs";
@@ -16,10 +16,10 @@ onMesh(async (...started) => {
   page.on("pageerror", (e) => errors.push(e.message));
   page.on("console", (m) => m.type() === "error" && errors.push(`${m.text()} ${m.location().url}`));
   await page.goto(mesh.link);
-  await page.getByRole("link", { name: "Runs", exact: true }).waitFor();
+  await page.getByRole("link", { name: "Jobs", exact: true }).waitFor();
 });
 
-/** Starts a run of one stage, and returns its ID. */
+/** Starts a job of one stage, and returns its ID. */
 const start = async (name, stage) => (await mesh.post("/jobs", { name, dataset_id: dataset, pipeline: { stages: [{ name: "import", ...stage }] } })).id;
 
 test("every screen", { timeout: 15 * minute }, async () => {
@@ -27,18 +27,18 @@ test("every screen", { timeout: 15 * minute }, async () => {
   const waits = await start("import on a GPU", { command: ["true"], requires: { gpus: 99 } });
   const failed = await start("import of an old file", { command: ["false"], max_attempts: 1 });
   const screens = {
-    "/": "Runs",
-    [`/runs/${works}`]: "nightly import",
-    [`/runs/${waits}`]: "import on a GPU",
-    [`/runs/${failed}`]: "import of an old file",
+    "/": "Jobs",
+    [`/jobs/${works}`]: "nightly import",
+    [`/jobs/${waits}`]: "import on a GPU",
+    [`/jobs/${failed}`]: "import of an old file",
     "/data": "Data",
     [`/data/${dataset}`]: "tickets.csv",
-    "/new": "New run",
-    "/compare": "Choose two runs to compare",
+    "/new": "New job",
+    "/compare": "Choose two jobs to compare",
     [`/compare?job=${works},${failed}`]: "The difference cannot be judged yet",
     "/try": "There is no tuned model yet",
     "/models": "Models",
-    "/machines": "The machine is busy",
+    "/nodes": "The node is busy",
     "/failed": "1 failure",
     "/admin": "Admin",
     "/nowhere": "There is no page here",
@@ -51,16 +51,16 @@ test("every screen", { timeout: 15 * minute }, async () => {
   }
   assert.deepEqual(errors, []);
 
-  await page.goto(new URL("/runs/none", mesh.link).href);
-  await page.getByRole("heading", { name: "This run cannot be shown" }).waitFor();
-  await accessible(page, "a run that does not exist");
+  await page.goto(new URL("/jobs/none", mesh.link).href);
+  await page.getByRole("heading", { name: "This job cannot be shown" }).waitFor();
+  await accessible(page, "a job that does not exist");
 });
 
 test("a file whose columns must be chosen", { timeout: 5 * minute }, async () => {
   const rows = ["Anna,high,The lamp in the hall does not work,defect\n", "Ben,low,Where is the parcel that I ordered?,delivery\n"];
   const { id } = await mesh.post("/datasets?name=export.csv", "Person,Prio,Beschreibung,Art\n" + rows.join("").repeat(10));
   await page.goto(new URL(`/data/${id}`, mesh.link).href);
-  await page.getByText("A run would stop at these problems").waitFor();
+  await page.getByText("A job would stop at these problems").waitFor();
   await accessible(page, "the choice of columns");
   await page.getByLabel("Answer", { exact: true }).selectOption("Art");
   await page.locator(".samples mark", { hasText: "defect" }).first().waitFor();
@@ -82,5 +82,5 @@ test("a file that no model can learn from", { timeout: 5 * minute }, async () =>
   const { id } = await mesh.post("/datasets?name=same.csv", "text,label\n" + "It does not start,bug\nThe screen is black,bug\nIt is too loud,bug\n".repeat(9));
   await page.goto(new URL(`/new?data=${id}`, mesh.link).href);
   await page.getByText(/all rows have the same label/i).first().waitFor();
-  assert.ok(await page.getByRole("button", { name: "Start" }).isDisabled(), "a run can be started that is known to fail");
+  assert.ok(await page.getByRole("button", { name: "Start" }).isDisabled(), "a job can be started that is known to fail");
 });

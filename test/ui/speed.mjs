@@ -1,16 +1,16 @@
 // How fast the web UI is with much data: `make suite NAME=bench-ui`. The time of the processor does not
 // depend on what else the machine does; the pauses between frames do.
 import { launch } from "./browser.mjs";
-import { manyRuns } from "./many-runs.mjs";
+import { manyJobs } from "./many-jobs.mjs";
 import { Mesh } from "./mesh.mjs";
 
-const runs = Number(process.env.RUNS ?? 10_000);
+const jobs = Number(process.env.JOBS ?? 10_000);
 const steps = Number(process.env.STEPS ?? 100_000);
 const frames = 120;
 const browser = await launch();
 const mesh = await Mesh.start();
 try {
-  await manyRuns(mesh, runs);
+  await manyJobs(mesh, jobs);
   await scrolling();
   await drawing();
 } finally {
@@ -36,7 +36,7 @@ async function processor(page, work) {
 
 async function scrolling() {
   const page = await mesh.visit(browser, "/");
-  await page.locator("table.runs").waitFor();
+  await page.locator("table.jobs").waitFor();
   await page.evaluate(async () => {
     while (document.querySelector(".more")) {
       scrollTo(0, document.documentElement.scrollHeight);
@@ -45,12 +45,12 @@ async function scrolling() {
   });
   // The peer: rows like these in a page without any script, all of them at once.
   const plain = await mesh.visit(browser, "/nothing");
-  const table = await page.locator("table.runs").evaluate((t) => ({ head: t.tHead.outerHTML, row: t.querySelector("tbody:not([aria-hidden]) tr").outerHTML }));
-  await plain.evaluate(({ head, row, runs }) => (document.body.innerHTML = `<main class="page"><table class="runs">${head}<tbody>${row.repeat(runs)}</tbody></table></main>`), { ...table, runs });
+  const table = await page.locator("table.jobs").evaluate((t) => ({ head: t.tHead.outerHTML, row: t.querySelector("tbody:not([aria-hidden]) tr").outerHTML }));
+  await plain.evaluate(({ head, row, jobs }) => (document.body.innerHTML = `<main class="page"><table class="jobs">${head}<tbody>${row.repeat(jobs)}</tbody></table></main>`), { ...table, jobs });
   for (const speed of [100, 400]) {
     const ours = await scroll(page, speed);
     const theirs = await scroll(plain, speed);
-    print(`scrolling ${runs} runs by ${speed} pixels a frame`, ours, frames);
+    print(`scrolling ${jobs} jobs by ${speed} pixels a frame`, ours, frames);
     print("  the same as a static page", theirs, frames);
     console.log(`  ${(ours.all / theirs.all).toFixed(1)} times the static page`);
   }
@@ -82,9 +82,9 @@ async function scroll(page, speed) {
 async function drawing() {
   const script = `awk 'BEGIN { for (i = 1; i <= ${steps}; i++) printf "{\\"level\\":\\"METRIC\\",\\"step\\":%d,\\"loss\\":%.4f}\\n", i, 0.4 + 2 / (1 + i / 2000) + rand() / 3 }'; printf '{"status":"success","output":{}}' > "$TUNEMESH_RESULT"`;
   const dataset = await mesh.post("/datasets?name=t.csv", "text,label\na,b\n");
-  const run = await mesh.post("/jobs", { name: "long", dataset_id: dataset.id, pipeline: { stages: [{ name: "steps", command: ["sh", "-c", script] }] } });
-  while ((await mesh.get(`/jobs/${run.id}`)).state !== "succeeded") await new Promise((resolve) => setTimeout(resolve, 1000));
-  const page = await mesh.visit(browser, `/runs/${run.id}`);
+  const job = await mesh.post("/jobs", { name: "long", dataset_id: dataset.id, pipeline: { stages: [{ name: "steps", command: ["sh", "-c", script] }] } });
+  while ((await mesh.get(`/jobs/${job.id}`)).state !== "succeeded") await new Promise((resolve) => setTimeout(resolve, 1000));
+  const page = await mesh.visit(browser, `/jobs/${job.id}`);
   await page.getByRole("img", { name: new RegExp(`at step ${steps.toLocaleString("en-US")}`) }).waitFor();
   const times = 20;
   const draw = await processor(page, () =>

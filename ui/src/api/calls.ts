@@ -2,24 +2,16 @@ import { infiniteQueryOptions, queryOptions, type InfiniteData } from "@tanstack
 import { body, http, Problem, request } from "./http.ts";
 import { lines } from "./lines.ts";
 import { summaries } from "./live.ts";
-import { caughtUp } from "./run-list.ts";
+import { caughtUp, type JobFilter } from "./job-list.ts";
 import { currentSession } from "./session.ts";
-import type { AnswerPiece, Curve, Deployment, Event, Outputs, RunDetail, RunFile, RunPage, RunSpec, Stage, TokenRequest, MemberRole, RateLimits, Workspace } from "./types.ts";
+import type { AnswerPiece, Curve, Deployment, Event, Outputs, JobDetail, JobFile, JobPage, JobSpec, Stage, TokenRequest, MemberRole, RateLimits, Workspace } from "./types.ts";
 
 // Every request that a screen makes is here, so that a change of the API has one place.
 
-export interface RunFilter {
-  state?: "pending" | "running" | "succeeded" | "failed" | "cancelled";
-  name?: string;
-  model?: string; // a base model
-  dataset?: string; // its ID
-  workspace?: string;
-}
-
-export const runs = (filter: RunFilter) =>
+export const jobs = (filter: JobFilter) =>
   infiniteQueryOptions({
-    queryKey: ["runs", filter],
-    queryFn: async ({ pageParam, signal }): Promise<RunPage> => {
+    queryKey: ["jobs", filter],
+    queryFn: async ({ pageParam, signal }): Promise<JobPage> => {
       const query = { name: filter.name, model: filter.model, dataset_id: filter.dataset, workspace: filter.workspace, state: filter.state && [filter.state], limit: 100, ...(pageParam && { cursor: pageParam }) };
       const { items, next } = await body(http.GET("/api/v1/jobs", { signal, params: { query } }));
       return { items, next };
@@ -28,31 +20,31 @@ export const runs = (filter: RunFilter) =>
     getNextPageParam: (last) => last.next || undefined,
     staleTime: Infinity, // the stream of changes keeps the list up to date
     structuralSharing: (_, loaded) => {
-      const data = loaded as InfiniteData<RunPage>;
+      const data = loaded as InfiniteData<JobPage>;
       return { ...data, pages: caughtUp(data.pages, summaries, filter) };
     },
   });
 
-export const run = (id: string) =>
+export const job = (id: string) =>
   queryOptions({
-    queryKey: ["run", id],
+    queryKey: ["job", id],
     queryFn: ({ signal }) => body(http.GET("/api/v1/jobs/{id}", { signal, params: { path: { id } } })),
   });
 
-export const runFiles = (id: string) =>
+export const jobFiles = (id: string) =>
   queryOptions({
-    queryKey: ["run", id, "files"],
+    queryKey: ["job", id, "files"],
     queryFn: async ({ signal }) => (await body(http.GET("/api/v1/jobs/{id}/artifacts", { signal, params: { path: { id } } }))).items ?? [],
     staleTime: 60_000,
   });
 
-/** The loss curves of a run, thinned so that every spike remains. */
+/** The loss curves of a job, thinned so that every spike remains. */
 export const curves = async (id: string): Promise<Curve[]> =>
   (await body(http.GET("/api/v1/metrics", { params: { query: { job: [id], name: ["loss", "eval_loss"], points: 2000 } }, querySerializer: commas }))).items;
 
 const commas = { array: { style: "form", explode: false } } as const;
 
-/** Runs beside each other. Differences are to the first one. */
+/** Jobs beside each other. Differences are to the first one. */
 export const comparison = (ids: string[]) =>
   queryOptions({
     queryKey: ["comparison", ...ids],
@@ -68,7 +60,7 @@ export const comparedCurves = (ids: string[]) =>
     placeholderData: (before) => before,
   });
 
-/** The log of a run after a line, without metrics. */
+/** The log of a job after a line, without metrics. */
 export async function logAfter(id: string, seq: number, signal: AbortSignal): Promise<Event[]> {
   const query = new URLSearchParams({ after: String(seq), follow: "false", type: "log,state,gap" });
   const answer = await request(`/api/v1/jobs/${encodeURIComponent(id)}/events?${query}`, { headers: { Accept: "application/x-ndjson" }, signal });
@@ -77,35 +69,35 @@ export async function logAfter(id: string, seq: number, signal: AbortSignal): Pr
   return out;
 }
 
-/** Where the browser downloads a file of a run. */
-export const fileLink = (run: string, file: RunFile) => `/api/v1/jobs/${encodeURIComponent(run)}/files/${[file.stage, ...file.name.split("/")].map(encodeURIComponent).join("/")}`;
+/** Where the browser downloads a file of a job. */
+export const fileLink = (job: string, file: JobFile) => `/api/v1/jobs/${encodeURIComponent(job)}/files/${[file.stage, ...file.name.split("/")].map(encodeURIComponent).join("/")}`;
 
-export const cancelRun = (id: string) => body(http.POST("/api/v1/jobs/{id}/cancel", { params: { path: { id } }, body: {} }));
-export const resumeRun = (id: string) => body(http.POST("/api/v1/jobs/{id}/resume", { params: { path: { id } } }));
-export const deleteRun = (id: string) => body(http.DELETE("/api/v1/jobs/{id}", { params: { path: { id } } }));
+export const cancelJob = (id: string) => body(http.POST("/api/v1/jobs/{id}/cancel", { params: { path: { id } }, body: {} }));
+export const resumeJob = (id: string) => body(http.POST("/api/v1/jobs/{id}/resume", { params: { path: { id } } }));
+export const deleteJob = (id: string) => body(http.DELETE("/api/v1/jobs/{id}", { params: { path: { id } } }));
 export const deleteDataset = (id: string) => body(http.DELETE("/api/v1/datasets/{id}", { params: { path: { id } } }));
-export const startRun = (spec: RunSpec) => body(http.POST("/api/v1/jobs", { body: spec }));
+export const startJob = (spec: JobSpec) => body(http.POST("/api/v1/jobs", { body: spec }));
 
-/** Why runs failed, the most frequent cause first. */
+/** Why jobs failed, the most frequent cause first. */
 export const failures = queryOptions({
   queryKey: ["failures"],
   queryFn: async ({ signal }) => (await body(http.GET("/api/v1/failures", { signal }))).items ?? [],
 });
 
-export const plan = (spec: RunSpec) =>
+export const plan = (spec: JobSpec) =>
   queryOptions({
     queryKey: ["plan", spec],
     queryFn: ({ signal }) => body(http.POST("/api/v1/plans", { signal, body: spec })),
   });
 
-/** Why a run failed. Its index changes with its state. */
+/** Why a job failed. Its index changes with its state. */
 export const diagnosis = (id: string, index: number) =>
   queryOptions({
     queryKey: ["advice", "diagnosis", id, index],
     queryFn: ({ signal }) => body(http.POST("/api/v1/ai/diagnose-errors", { signal, body: { job_id: id } })),
   });
 
-/** What the loss curve of a run means. */
+/** What the loss curve of a job means. */
 export const reading = (id: string, index: number) =>
   queryOptions({
     queryKey: ["advice", "reading", id, index],
@@ -153,11 +145,11 @@ export const dataset = (id: string) =>
 export const preview = (id: string, config: Record<string, unknown>, samples = 5) =>
   queryOptions({
     queryKey: ["preview", id, config, samples],
-    queryFn: ({ signal }) => body(http.POST("/api/v1/datasets/{id}/preview", { signal, params: { path: { id } }, body: { config: config as RunSpec["config"], samples } })),
+    queryFn: ({ signal }) => body(http.POST("/api/v1/datasets/{id}/preview", { signal, params: { path: { id } }, body: { config: config as JobSpec["config"], samples } })),
     staleTime: Infinity, // a dataset never changes
   });
 
-/** The rows of a file that a run would leave out or change, with the reasons. */
+/** The rows of a file that a job would leave out or change, with the reasons. */
 export const checkedRows = (id: string, config: Record<string, unknown>) =>
   infiniteQueryOptions({
     queryKey: ["checks", id, config],
@@ -168,13 +160,13 @@ export const checkedRows = (id: string, config: Record<string, unknown>) =>
     staleTime: Infinity, // a dataset never changes
   });
 
-/** The models that a run can start from. */
+/** The models that a job can start from. */
 export const models = queryOptions({
   queryKey: ["models"],
   queryFn: async ({ signal }) => (await body(http.GET("/api/v1/models", { signal, params: { query: { kind: "base", sort: "name", limit: 1000 } } }))).items ?? [],
 });
 
-/** The models that runs have tuned, newest first. */
+/** The models that jobs have tuned, newest first. */
 export const tunedModels = (name = "") =>
   infiniteQueryOptions({
     queryKey: tuned(name),
@@ -185,12 +177,12 @@ export const tunedModels = (name = "") =>
   });
 const tuned = (name: string) => ["models", "tuned", name];
 
-/** The deployment of a run's model together with its base: the one that is loaded, or else the newest. */
-export const deploymentOf = (run: string) =>
+/** The deployment of a job's model together with its base: the one that is loaded, or else the newest. */
+export const deploymentOf = (job: string) =>
   queryOptions({
-    queryKey: ["deployments", run],
+    queryKey: ["deployments", job],
     queryFn: async ({ signal }): Promise<Deployment | null> => {
-      const all = (await body(http.GET("/api/v1/deployments", { signal, params: { query: { model: run } } }))).items ?? [];
+      const all = (await body(http.GET("/api/v1/deployments", { signal, params: { query: { model: job } } }))).items ?? [];
       const own = all.filter((d) => d.with_base);
       return own.find((d) => d.state === "ready" || d.state === "starting") ?? own[0] ?? null;
     },
@@ -198,9 +190,9 @@ export const deploymentOf = (run: string) =>
     refetchInterval: ({ state }) => (state.data?.state === "starting" ? 2000 : state.data?.state === "ready" ? 10_000 : false),
   });
 
-/** Loads a run's model and its base on a machine. If they are loaded already, nothing changes. */
-export const deploy = (run: string, idleMinutes?: number) =>
-  body(http.POST("/api/v1/deployments", { body: { model: run, with_base: true, ...(idleMinutes && { idle_minutes: idleMinutes }) } }));
+/** Loads a job's model and its base on a node. If they are loaded already, nothing changes. */
+export const deploy = (job: string, idleMinutes?: number) =>
+  body(http.POST("/api/v1/deployments", { body: { model: job, with_base: true, ...(idleMinutes && { idle_minutes: idleMinutes }) } }));
 export const undeploy = (id: string) => body(http.DELETE("/api/v1/deployments/{id}", { params: { path: { id } } }));
 
 /** Asks one model of a deployment. The answer comes in pieces. */
@@ -224,24 +216,24 @@ export async function* ask(deployment: string, model: string, text: string, sign
   throw new Problem(502, { detail: "The connection closed before the answer was complete." });
 }
 
-export const machines = queryOptions({
-  queryKey: ["machines"],
+export const nodes = queryOptions({
+  queryKey: ["nodes"],
   queryFn: async ({ signal }) => (await body(http.GET("/api/v1/nodes", { signal }))).items ?? [],
 });
 
-export const changeMachine = (id: string, change: { drain?: boolean; approval?: "approved" | "rejected" }) =>
+export const changeNode = (id: string, change: { drain?: boolean; approval?: "approved" | "rejected" }) =>
   body(http.PATCH("/api/v1/nodes/{id}", { params: { path: { id } }, body: change }));
 
-export const removeMachine = (id: string) => body(http.DELETE("/api/v1/nodes/{id}", { params: { path: { id } } }));
+export const removeNode = (id: string) => body(http.DELETE("/api/v1/nodes/{id}", { params: { path: { id } } }));
 
-/** What a machine ran last, newest first. */
+/** What a node ran last, newest first. */
 export const attempts = (id: string) =>
   queryOptions({
     queryKey: ["attempts", id],
     queryFn: async ({ signal }) => (await body(http.GET("/api/v1/nodes/{id}/attempts", { signal, params: { path: { id }, query: { limit: 50 } } }))).items ?? [],
   });
 
-/** The load of a machine in the last hour, a sample per minute. */
+/** The load of a node in the last hour, a sample per minute. */
 export const load = (id: string) =>
   queryOptions({
     queryKey: ["load", id],
@@ -249,14 +241,14 @@ export const load = (id: string) =>
     refetchInterval: 60_000,
   });
 
-/** A token with which machines can join for a day. */
+/** A token with which nodes can join for a day. */
 export const joinToken = () => body(http.POST("/api/v1/tokens", { body: { role: "node" } }));
 
 export const session = queryOptions({ queryKey: ["session"], queryFn: currentSession, staleTime: Infinity });
 
-/** What a run's stages have reported so far. The last stage that reports something counts. */
-export function outputs(run: RunDetail): Outputs {
-  return Object.assign({}, ...(run.stages ?? []).map((s: Stage) => s.output ?? {}));
+/** What a job's stages have reported so far. The last stage that reports something counts. */
+export function outputs(job: JobDetail): Outputs {
+  return Object.assign({}, ...(job.stages ?? []).map((s: Stage) => s.output ?? {}));
 }
 
 /** How the servers, stores and backups are, and what needs attention. */
@@ -266,7 +258,7 @@ export const meshStatus = queryOptions({
   refetchInterval: 10_000,
 });
 
-/** Tokens that somebody created. Sessions and the machines' own credentials are not among them. */
+/** Tokens that somebody created. Sessions and the nodes' own credentials are not among them. */
 export const tokens = queryOptions({
   queryKey: ["tokens"],
   queryFn: async ({ signal }) => (await body(http.GET("/api/v1/tokens", { signal, params: { query: { limit: 1000 } } }))).items ?? [],
@@ -282,7 +274,7 @@ export const auditLog = infiniteQueryOptions({
   getNextPageParam: (last) => last.next || undefined,
 });
 
-/** Every setting that a run may have, with its default and meaning. */
+/** Every setting that a job may have, with its default and meaning. */
 export const settings = queryOptions({
   queryKey: ["settings"],
   queryFn: async ({ signal }) => (await body(http.GET("/api/v1/settings", { signal }))).items ?? [],

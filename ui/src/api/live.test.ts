@@ -37,9 +37,9 @@ test("after a lost connection the lists continue where they were", { timeout: 10
   const reports: Event[][] = [];
   onMetrics("job_1", (events) => reports.push(events));
   const client = new QueryClient();
-  client.setQueryData(["machines"], [{ id: "b" }]);
+  client.setQueryData(["nodes"], [{ id: "b" }]);
   await follow(client, stop.signal);
   assert.deepEqual(asked, ["", "7-x", "7-x", "9-x"], "it asks for what came after the last complete message");
-  assert.deepEqual(client.getQueryData(["machines"]), [{ id: "a", running: 2 }]);
+  assert.deepEqual(client.getQueryData(["nodes"]), [{ id: "a", running: 2 }]);
   assert.deepEqual(reports, [[]], "curves hear once that they may lack points");
 });

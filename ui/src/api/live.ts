@@ -1,10 +1,9 @@
 import type { InfiniteData, QueryClient, QueryKey } from "@tanstack/react-query";
 import { useSyncExternalStore } from "react";
-import type { RunFilter } from "./calls.ts";
 import { Problem, request } from "./http.ts";
 import { lines } from "./lines.ts";
-import { placed } from "./run-list.ts";
-import type { Change, Event, Run, RunPage } from "./types.ts";
+import { placed, type JobFilter } from "./job-list.ts";
+import type { Change, Event, Job, JobPage } from "./types.ts";
 
 // One stream keeps every list on the page up to date. After a lost connection it continues where it
 // was. A tab that nobody looks at closes it: a browser allows six connections to a server, for all
@@ -27,20 +26,20 @@ const failed: QueryKey = ["failures"];
 type Listener = (events: Event[]) => void;
 
 const metrics = new Map<string, Set<Listener>>();
-/** The newest state of the runs that the stream has told about last. */
-export const summaries = new Map<string, Run>();
+/** The newest state of the jobs that the stream has told about last. */
+export const summaries = new Map<string, Job>();
 const watchers = new Set<() => void>();
 let behindSince: number | undefined;
 let heard = Date.now(); // when the server last said something
 
-/** Calls back with new metrics and progress of a run, and with an empty list if some may be
+/** Calls back with new metrics and progress of a job, and with an empty list if some may be
  * missing. */
-export function onMetrics(run: string, listener: Listener): () => void {
-  const all = metrics.get(run) ?? new Set();
-  metrics.set(run, all.add(listener));
+export function onMetrics(job: string, listener: Listener): () => void {
+  const all = metrics.get(job) ?? new Set();
+  metrics.set(job, all.add(listener));
   return () => {
     all.delete(listener);
-    if (all.size === 0) metrics.delete(run);
+    if (all.size === 0) metrics.delete(job);
   };
 }
 
@@ -49,7 +48,7 @@ const watch = (listener: () => void) => {
   return () => void watchers.delete(listener);
 };
 
-/** The newest summary of a run, with its progress. */
+/** The newest summary of a job, with its progress. */
 export const useSummary = (id: string) => useSyncExternalStore(watch, () => summaries.get(id));
 
 /** Since when the page is behind, in milliseconds, if it is. */
@@ -143,10 +142,10 @@ function apply(client: QueryClient, c: Change, stale: Set<QueryKey>) {
   }
   switch (c.topic) {
     case "jobs":
-      changeRun(client, c.id!, c.job, stale);
+      changeJob(client, c.id!, c.job, stale);
       break;
     case "nodes":
-      changeItem(client, "machines", (m) => m.id === c.id, c.node);
+      changeItem(client, "nodes", (m) => m.id === c.id, c.node);
       break;
     case "datasets":
       changeItem(client, "datasets", (d) => d.id === c.id, c.dataset);
@@ -167,23 +166,23 @@ function changeItem(client: QueryClient, key: string, same: (item: any) => boole
   });
 }
 
-function changeRun(client: QueryClient, id: string, run: Run | undefined, stale: Set<QueryKey>) {
+function changeJob(client: QueryClient, id: string, job: Job | undefined, stale: Set<QueryKey>) {
   const before = summaries.get(id);
-  if (run?.state === "running" || before?.state === "running") {
-    for (const machine of new Set(run?.stages?.map((s) => s.node_id))) if (machine) stale.add(["attempts", machine]);
+  if (job?.state === "running" || before?.state === "running") {
+    for (const node of new Set(job?.stages?.map((s) => s.node_id))) if (node) stale.add(["attempts", node]);
   }
-  if (run?.deployment) return; // it serves a model
-  if (run?.state !== before?.state && (before || run?.state === "failed")) stale.add(failed);
-  if (before && run?.state !== before.state) void client.invalidateQueries({ queryKey: ["models", "tuned"] });
-  if (run) summaries.set(id, run);
+  if (job?.deployment) return; // it serves a model
+  if (job?.state !== before?.state && (before || job?.state === "failed")) stale.add(failed);
+  if (before && job?.state !== before.state) void client.invalidateQueries({ queryKey: ["models", "tuned"] });
+  if (job) summaries.set(id, job);
   else summaries.delete(id);
   if (summaries.size > 500) summaries.delete(summaries.keys().next().value!);
-  for (const [key, data] of client.getQueriesData<InfiniteData<RunPage>>({ queryKey: ["runs"] })) {
+  for (const [key, data] of client.getQueriesData<InfiniteData<JobPage>>({ queryKey: ["jobs"] })) {
     if (!data) continue;
-    const pages = placed(data.pages, id, run, key[1] as RunFilter);
-    if (pages !== data.pages) client.setQueryData<InfiniteData<RunPage>>(key, { ...data, pages });
+    const pages = placed(data.pages, id, job, key[1] as JobFilter);
+    if (pages !== data.pages) client.setQueryData<InfiniteData<JobPage>>(key, { ...data, pages });
   }
-  void client.invalidateQueries({ queryKey: ["run", id] });
+  void client.invalidateQueries({ queryKey: ["job", id] });
   void client.invalidateQueries({ predicate: ({ queryKey }) => queryKey[0] === "comparison" && queryKey.includes(id) });
 }
 

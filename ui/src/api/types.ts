@@ -2,19 +2,19 @@ import type { components } from "./schema.d.ts";
 
 type Schemas = components["schemas"];
 
-export type Run = Schemas["JobSummary"];
-export interface RunPage {
-  items: Run[];
+export type Job = Schemas["JobSummary"];
+export interface JobPage {
+  items: Job[];
   next?: string;
 }
-export type RunDetail = Schemas["JobDetail"];
+export type JobDetail = Schemas["JobDetail"];
 export type Stage = Schemas["Stage"];
 export type StageSummary = Schemas["StageSummary"];
 export type Progress = Schemas["JobProgress"];
 export type Curve = Schemas["Curve"];
 export type Change = Schemas["Change"];
 export type Event = Schemas["Event"];
-export type RunFile = Schemas["StageArtifact"];
+export type JobFile = Schemas["StageArtifact"];
 export type Dataset = Schemas["Dataset"];
 export type Preview = Schemas["Preview"];
 export type CheckedRow = Schemas["CheckedRow"];
@@ -29,14 +29,14 @@ export type Token = Schemas["Token"];
 export type AuditEntry = Schemas["AuditEntry"];
 export type TokenRequest = Schemas["TokenRequest"];
 export type Deployment = Schemas["Deployment"];
-export type Machine = Schemas["Node"];
+export type Node = Schemas["Node"];
 export type Attempt = Schemas["NodeAttempt"];
 export type LoadSample = Schemas["LoadSample"];
 export type TokenReply = Schemas["TokenReply"];
 export type Failure = Schemas["FailureGroup"];
-export type RunSpec = Schemas["JobSpec"];
-export type RunComparison = Schemas["Comparison"];
-export type ComparedRun = Schemas["ComparedJob"];
+export type JobSpec = Schemas["JobSpec"];
+export type JobComparison = Schemas["Comparison"];
+export type ComparedJob = Schemas["ComparedJob"];
 export type ComparedMetric = Schemas["ComparedMetric"];
 export type Difference = Schemas["Difference"];
 export type Field = Schemas["Field"];

@@ -1,6 +1,6 @@
 import { Component, useEffect, useRef, useState, type ReactNode } from "react";
 import { useQuery } from "@tanstack/react-query";
-import { machines } from "../api/calls.ts";
+import { nodes } from "../api/calls.ts";
 import { connect } from "../api/accounts.ts";
 import { follow, useBehind } from "../api/live.ts";
 import { onSignedOut } from "../api/http.ts";
@@ -120,10 +120,10 @@ function Page({ session, leave }: { session: Session; leave: () => void }) {
             )}
           </nav>
           <Workspaces />
-          <Machines />
+          <Nodes />
           {path !== "/new" && (
             <Link href="/new" className="button primary">
-              New run
+              New job
             </Link>
           )}
         </div>
@@ -147,15 +147,15 @@ function Page({ session, leave }: { session: Session; leave: () => void }) {
   );
 }
 
-/** How many machines there are, and how many of them work. */
-function Machines() {
-  const { data } = useQuery(machines);
+/** How many nodes there are, and how many of them work. */
+function Nodes() {
+  const { data } = useQuery(nodes);
   if (!data) return null;
   const alive = data.filter((m) => m.status === "alive");
   const busy = alive.filter((m) => m.running > 0).length;
   return (
-    <span className="second machines">
-      {plural(alive.length, "machine")}, {busy} busy
+    <span className="second nodes">
+      {plural(alive.length, "node")}, {busy} busy
     </span>
   );
 }
@@ -175,7 +175,7 @@ function Missing({ path }: { path: string }) {
     <div className="empty">
       <h1>There is no page here</h1>
       <p>
-        Nothing is at <code>{path}</code>. <Link href="/">See all runs</Link>
+        Nothing is at <code>{path}</code>. <Link href="/">See all jobs</Link>
       </p>
     </div>
   );
@@ -189,7 +189,7 @@ class Boundary extends Component<{ children: ReactNode }, { error?: Error }> {
     if (!this.state.error) return this.props.children;
     return (
       <>
-        <h1>This screen failed</h1>
+        <h1>Something went wrong</h1>
         <Trouble error={this.state.error} again={() => this.setState({ error: undefined })} />
       </>
     );

@@ -24,7 +24,7 @@ export function Approve({ code, session, leave }: { code: string; session: Sessi
   const back = (
     <p>
       <button className="link" onClick={leave}>
-        Go to your runs
+        Go to your jobs
       </button>
     </p>
   );

@@ -39,7 +39,7 @@ export function Drop() {
       depth = 0;
       setOver(false);
       const dropped = [...e.dataTransfer!.files];
-      if (dropped.length > 1) setError(new Error("Drop one file at a time: a run learns from one file."));
+      if (dropped.length > 1) setError(new Error("Drop one file at a time: a job learns from one file."));
       else if (dropped[0]) void addData(dropped[0]);
     };
     const all = { dragenter: enter, dragleave: leave, dragover: hover, drop } as const;

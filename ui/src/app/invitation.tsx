@@ -50,7 +50,7 @@ export function Invitation({ code, error, done, leave }: { code: string; error?:
     <main className="sign-in">
       <h1>{who.known ? "Choose a new password" : who.admin ? "Create an admin account" : "Welcome to Tunemesh"}</h1>
       {!who.known && (
-        <p className="second after">{who.admin ? "Admins manage machines, accounts and servers, and can invite others." : "Choose a password for your account."}</p>
+        <p className="second after">{who.admin ? "Admins manage nodes, accounts and servers, and can invite others." : "Choose a password for your account."}</p>
       )}
       <form onSubmit={submit}>
         {who.email ? (

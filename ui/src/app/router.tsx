@@ -50,7 +50,7 @@ export function Link({ onClick, ...rest }: AnchorHTMLAttributes<HTMLAnchorElemen
   return <a {...rest} onClick={follow} />;
 }
 
-/** Matches a path with a pattern such as /runs/:id. */
+/** Matches a path with a pattern such as /jobs/:id. */
 export function match(pattern: string, path: string): Record<string, string> | undefined {
   const want = pattern.split("/");
   const have = path.replace(/(.)\/$/, "$1").split("/");

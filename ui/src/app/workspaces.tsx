@@ -1,6 +1,6 @@
 import { chooseWorkspace, useWorkspaces } from "../parts/workspace.ts";
 
-/** Chooses whose runs and data to see. It is shown only to members of several workspaces. */
+/** Chooses whose jobs and data to see. It is shown only to members of several workspaces. */
 export function Workspaces() {
   const { names, only } = useWorkspaces();
   if (names.length === 0) return null;

@@ -42,7 +42,7 @@ function evidence({ evidence: e }: AdviceFinding): string {
   return parts.length > 0 ? `. See ${parts.join(" and ")}.` : ".";
 }
 
-/** The settings of a patch as parameters of the page for a new run. An empty one is automatic. */
+/** The settings of a patch as parameters of the page for a new job. An empty one is automatic. */
 export function asQuery(patch: object): string {
   return [...flat(patch)]
     .map(([path, value]) => `&${encodeURIComponent(path)}=${value === null ? "" : encodeURIComponent(String(value))}`)

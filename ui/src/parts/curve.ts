@@ -19,7 +19,7 @@ export function join(attempts: Point[][]): Point[] {
 }
 
 /** A moving average that weights the latest points most. It has no bias towards the start: the
- * first value is the first point itself. The window grows with the curve, so that long runs look as
+ * first value is the first point itself. The window grows with the curve, so that long jobs look as
  * calm as short ones. */
 export function smooth(values: number[], window = Math.max(3, values.length / 25)): number[] {
   const keep = 1 - 1 / window;

@@ -4,7 +4,7 @@ import { useQuestion } from "./question.ts";
 import { Trouble } from "./trouble.tsx";
 
 interface Props {
-  what: string; // "run"
+  what: string; // "job"
   loses: string; // what is lost with it
   remove: () => Promise<unknown>;
   then: string; // the path to go to

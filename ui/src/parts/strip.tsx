@@ -1,7 +1,7 @@
 import type { StageSummary } from "../api/types.ts";
 import "./parts.css";
 
-/** One mark for each stage of a run. */
+/** One mark for each stage of a job. */
 export function Strip({ stages }: { stages: Pick<StageSummary, "name" | "state">[] }) {
   const done = stages.filter((s) => s.state === "succeeded" || s.state === "skipped").length;
   return (

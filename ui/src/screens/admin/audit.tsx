@@ -64,10 +64,10 @@ function Row({ entry: e }: { entry: AuditEntry }) {
   );
 }
 
-/** The object of an action. Runs and datasets have a page, unless they were deleted. */
+/** The object of an action. Jobs and datasets have a page, unless they were deleted. */
 function Target({ of }: { of: string }) {
   const at = of.indexOf("/");
   const [kind, id] = [of.slice(0, at), of.slice(at + 1)];
-  const page = { job: "/runs/", dataset: "/data/" }[kind];
+  const page = { job: "/jobs/", dataset: "/data/" }[kind];
   return page ? <Link href={page + id}>{id}</Link> : <span className="second">{id}</span>;
 }

@@ -4,7 +4,7 @@ import { changeLimits, limits } from "../../api/calls.ts";
 import type { RateLimits } from "../../api/types.ts";
 import { Trouble } from "../../parts/trouble.tsx";
 
-const fields = { requests: ["Requests", 100], jobs: ["New runs", 5], ai: ["Questions to the assistant", 10] } as const;
+const fields = { requests: ["Requests", 100], jobs: ["New jobs", 5], ai: ["Questions to the assistant", 10] } as const;
 
 /** How much one person may ask of the servers. */
 export function Limits() {

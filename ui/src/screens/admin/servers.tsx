@@ -1,7 +1,7 @@
 import type { MeshStatus } from "../../api/types.ts";
 import { bytes, day, sentence } from "../../parts/format.ts";
 
-/** The servers of the control plane. The machines that run stages have their own screen. */
+/** The servers of the control plane. The nodes that run stages have their own screen. */
 export function Servers({ of }: { of: MeshStatus }) {
   return (
     <section className="section">

@@ -42,7 +42,7 @@ export function Workspaces() {
   return (
     <section className="section workspaces">
       <h2>Workspaces</h2>
-      <p className="second">Only the members of a workspace see its runs, data and private models.</p>
+      <p className="second">Only the members of a workspace see its jobs, data and private models.</p>
       {data ? data.map((w) => <One key={w.name} of={w} />) : <Pending error={error} again={() => void refetch()} />}
       <form className="row" onSubmit={create}>
         <input name="name" aria-label="Name of the workspace" placeholder="Name, such as vision" required pattern="[a-z0-9]([a-z0-9\-]{0,38}[a-z0-9])?" title="Lower-case letters, digits and -, at most 40" autoComplete="off" />

@@ -1,6 +1,6 @@
 import { useQuery } from "@tanstack/react-query";
 import { comparison, datasets } from "../../api/calls.ts";
-import type { ComparedRun, Difference, RunComparison } from "../../api/types.ts";
+import type { ComparedJob, Difference, JobComparison } from "../../api/types.ts";
 import { Link, useLocation } from "../../app/router.tsx";
 import { Command } from "../../parts/command.tsx";
 import { sentence, setting, words } from "../../parts/format.ts";
@@ -11,14 +11,14 @@ import { Scores } from "./scores.tsx";
 import { few, listed, verdict } from "./verdict.ts";
 import "./compare.css";
 
-/** Runs beside each other: is the difference real, and what was done differently. */
+/** Jobs beside each other: is the difference real, and what was done differently. */
 export function Compare() {
   useTitle("Compare");
   const { query } = useLocation();
   const ids = [...new Set((query.get("job") ?? "").split(",").filter(Boolean))];
   const { data, error, refetch } = useQuery({ ...comparison(ids), enabled: ids.length > 1 });
   if (ids.length < 2) return <Choose />;
-  if (!data) return <Pending title="These runs cannot be compared" error={error} again={() => void refetch()} />;
+  if (!data) return <Pending title="These jobs cannot be compared" error={error} again={() => void refetch()} />;
   const names = named(data.jobs);
   const { text, why } = verdict(data, names);
   const collapsed = data.jobs.filter((j) => j.outcome === "collapsed");
@@ -41,9 +41,9 @@ export function Compare() {
   );
 }
 
-/** Runs may have the same name; then a number tells them apart. */
-function named(jobs: ComparedRun[]): Map<string, string> {
-  const name = (j: ComparedRun) => j.name || j.job_id;
+/** Jobs may have the same name; then a number tells them apart. */
+function named(jobs: ComparedJob[]): Map<string, string> {
+  const name = (j: ComparedJob) => j.name || j.job_id;
   const seen = new Map<string, number>();
   return new Map(
     jobs.map((j) => {
@@ -54,8 +54,8 @@ function named(jobs: ComparedRun[]): Map<string, string> {
   );
 }
 
-/** The order in which many runs are shown: the one that others are compared with, then the best. */
-function ranking({ jobs, scores }: RunComparison): number[] {
+/** The order in which many jobs are shown: the one that others are compared with, then the best. */
+function ranking({ jobs, scores }: JobComparison): number[] {
   const order = jobs.map((_, i) => i);
   const metric = scores[0];
   if (jobs.length <= few || !metric) return order;
@@ -66,8 +66,8 @@ function ranking({ jobs, scores }: RunComparison): number[] {
   return [0, ...order.slice(1).sort((a, b) => (value(a) === value(b) ? 0 : value(b) - value(a)))];
 }
 
-/** What differs. Few runs stand side by side; many have a row each. */
-function Differences({ jobs, order, names, list }: { jobs: ComparedRun[]; order: number[]; names: Map<string, string>; list: Difference[] }) {
+/** What differs. Few jobs stand side by side; many have a row each. */
+function Differences({ jobs, order, names, list }: { jobs: ComparedJob[]; order: number[]; names: Map<string, string>; list: Difference[] }) {
   const files = useQuery(datasets).data;
   const value = (d: Difference, i: number) => {
     const v = d.values[i] ?? "";
@@ -93,7 +93,7 @@ function Differences({ jobs, order, names, list }: { jobs: ComparedRun[]; order:
         <table className={side ? "differences side" : "differences"}>
           <thead>
             <tr>
-              <th>{side ? "Setting" : "Run"}</th>
+              <th>{side ? "Setting" : "Job"}</th>
               {side ? jobs.map((j) => <th key={j.job_id}>{names.get(j.job_id)}</th>) : list.map((d) => <th key={d.name}>{title(d)}</th>)}
             </tr>
           </thead>
@@ -125,12 +125,12 @@ function Differences({ jobs, order, names, list }: { jobs: ComparedRun[]; order:
 function Choose() {
   return (
     <div className="empty">
-      <h1>Choose two runs to compare</h1>
+      <h1>Choose two jobs to compare</h1>
       <p>
-        Tick them in the <Link href="/">list of runs</Link>, then press Compare.
+        Tick them in the <Link href="/">list of jobs</Link>, then press Compare.
       </p>
       <p className="second">Or on the command line:</p>
-      <Command>tunemesh job diff RUN RUN</Command>
+      <Command>tunemesh job diff JOB JOB</Command>
     </div>
   );
 }

@@ -1,7 +1,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { useMemo, useState } from "react";
 import { comparedCurves } from "../../api/calls.ts";
-import type { ComparedRun, Curve } from "../../api/types.ts";
+import type { ComparedJob, Curve } from "../../api/types.ts";
 import { Chart, type Line } from "../../parts/chart.tsx";
 import { join, smooth } from "../../parts/curve.ts";
 import { measure } from "../../parts/format.ts";
@@ -10,8 +10,8 @@ import { Pending } from "../../parts/trouble.tsx";
 /** More curves than this cannot be told apart by their colors. */
 const colors = 6;
 
-/** The loss of all runs in one chart. */
-export function Curves({ jobs, names }: { jobs: ComparedRun[]; names: Map<string, string> }) {
+/** The loss of all jobs in one chart. */
+export function Curves({ jobs, names }: { jobs: ComparedJob[]; names: Map<string, string> }) {
   const { data, error, refetch } = useQuery(comparedCurves(jobs.map((j) => j.job_id)));
   const [validation, setValidation] = useState(false);
   const lines = useMemo(() => overlaid(data ?? [], jobs, names, validation ? "eval_loss" : "loss"), [data, jobs, names, validation]);
@@ -34,20 +34,20 @@ export function Curves({ jobs, names }: { jobs: ComparedRun[]; names: Map<string
       ) : (
         <>
           <Chart lines={lines} x="step" description={`Loss at the end. ${last}.`} />
-          {jobs.length > colors && <p className="second small">In color: {names.get(jobs[0]!.job_id)} and the {colors - 1} best runs.</p>}
+          {jobs.length > colors && <p className="second small">In color: {names.get(jobs[0]!.job_id)} and the {colors - 1} best jobs.</p>}
         </>
       )}
     </section>
   );
 }
 
-function overlaid(curves: Curve[], jobs: ComparedRun[], names: Map<string, string>, name: string): Line[] {
+function overlaid(curves: Curve[], jobs: ComparedJob[], names: Map<string, string>, name: string): Line[] {
   return jobs.flatMap((job, i) => {
     const attempts = curves.filter((c) => c.job_id === job.job_id && c.name === name).sort((a, b) => a.fence - b.fence);
     const points = join(attempts.map((c) => c.steps.map((step, k) => ({ step, value: c.values[k]! }))));
     if (points.length === 0) return [];
     const values = points.map((p) => p.value);
     const line = { label: names.get(job.job_id)!, x: points.map((p) => p.step), y: name === "loss" ? smooth(values) : values };
-    return [i < colors ? { ...line, color: `--run-${i}`, points: name !== "loss" } : { ...line, color: "--edge", faint: true }];
+    return [i < colors ? { ...line, color: `--job-${i}`, points: name !== "loss" } : { ...line, color: "--edge", faint: true }];
   });
 }

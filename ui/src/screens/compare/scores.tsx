@@ -1,10 +1,10 @@
-import type { ComparedMetric, RunComparison } from "../../api/types.ts";
+import type { ComparedMetric, JobComparison } from "../../api/types.ts";
 import { Link, setQuery } from "../../app/router.tsx";
 import { interval, metricTitle, score } from "../../parts/metrics.ts";
 import { few, judgment, type Score } from "./verdict.ts";
 
 interface Props {
-  of: RunComparison;
+  of: JobComparison;
   names: Map<string, string>;
 }
 
@@ -16,7 +16,7 @@ export function Scores({ of, names }: Props) {
   return (
     <section className="section">
       {ids.length > 2 && (
-        <label className="row reference-run">
+        <label className="row reference-job">
           Compare with
           <select value={ids[0]} onChange={(e) => setQuery({ job: [e.target.value, ...ids.filter((id) => id !== e.target.value)].join(",") })}>
             {ids.toSorted().map((id) => (
@@ -30,7 +30,7 @@ export function Scores({ of, names }: Props) {
       <table className="scores">
         <thead>
           <tr>
-            <th>Run</th>
+            <th>Job</th>
             <th className="number">Score</th>
             <th className="scale">95 % interval</th>
             <th className="change">Compared with {names.get(of.jobs[0]!.job_id)}</th>
@@ -44,7 +44,7 @@ export function Scores({ of, names }: Props) {
   );
 }
 
-function Metric({ of: metric, jobs, names }: { of: ComparedMetric; jobs: RunComparison["jobs"]; names: Map<string, string> }) {
+function Metric({ of: metric, jobs, names }: { of: ComparedMetric; jobs: JobComparison["jobs"]; names: Map<string, string> }) {
   const ends = metric.values.flatMap((s) => [s.value, ...(s.ci95 ?? [])]);
   const [low, high] = [Math.min(...ends), Math.max(...ends)];
   const at = (v: number) => `${(100 * (v - low)) / (high - low || 1)}%`;
@@ -69,7 +69,7 @@ function Metric({ of: metric, jobs, names }: { of: ComparedMetric; jobs: RunComp
         return (
           <tr key={s.job_id}>
             <th scope="row">
-              <Link href={`/runs/${s.job_id}`} className="plain">
+              <Link href={`/jobs/${s.job_id}`} className="plain">
                 {names.get(s.job_id)}
               </Link>
             </th>

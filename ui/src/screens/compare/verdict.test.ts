@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { RunComparison } from "../../api/types.ts";
+import type { JobComparison } from "../../api/types.ts";
 import { verdict } from "./verdict.ts";
 
 const names = new Map([..."abc"].map((id) => [id, id.toUpperCase()]));
 
-/** Runs a, b, ... with these losses; a change of more than 0.1 is significant. */
-function compared(losses: number[], same = true): RunComparison {
+/** Jobs a, b, ... with these losses; a change of more than 0.1 is significant. */
+function compared(losses: number[], same = true): JobComparison {
   const jobs = losses.map((_, i) => ({ job_id: "abc"[i]!, state: "succeeded" as const, test_samples: 40 }));
   const values = losses.map((value, i) => {
     const difference = value - losses[0]!;
@@ -28,13 +28,13 @@ test("other test samples weaken the verdict", () => {
   assert.equal(verdict(compared([1, 0.5], false), names).text, "B is better than A, but on other test samples");
 });
 
-test("of several runs, the best one is named", () => {
-  assert.equal(verdict(compared([1, 0.7, 0.5]), names).text, "2 of 2 runs are better than A, C most");
-  assert.equal(verdict(compared([1, 1.02, 3]), names).text, "No run is better than A");
+test("of several jobs, the best one is named", () => {
+  assert.equal(verdict(compared([1, 0.7, 0.5]), names).text, "2 of 2 jobs are better than A, C most");
+  assert.equal(verdict(compared([1, 1.02, 3]), names).text, "No job is better than A");
 });
 
 test("without scores there is no verdict", () => {
   const of = { ...compared([1, 1]), scores: [] };
   of.jobs[1]!.state = "running";
-  assert.deepEqual(verdict(of, names), { text: "The difference cannot be judged yet", why: "B still runs. The scores appear here after the evaluation." });
+  assert.deepEqual(verdict(of, names), { text: "The difference cannot be judged yet", why: "B is still running. The scores appear here after the evaluation." });
 });

@@ -34,7 +34,7 @@ export function Dataset({ id }: { id: string }) {
       <div className="heading">
         <h1>{data.name}</h1>
         <div className="row">
-          <Link href={`/?data=${id}`}>See its runs</Link>
+          <Link href={`/?data=${id}`}>See its jobs</Link>
           <Link className={usable ? "button primary" : "button"} href={`/new?${new URLSearchParams({ data: id, ...config })}`}>
             Train a model on this
           </Link>
@@ -66,7 +66,7 @@ export function Dataset({ id }: { id: string }) {
           )}
         </>
       )}
-      <DeleteButton what="file" loses="It will be gone from the mesh. Runs that used it must be deleted first." remove={remove} then="/data" />
+      <DeleteButton what="file" loses="It will be gone from the mesh. Jobs that used it must be deleted first." remove={remove} then="/data" />
     </div>
   );
 }
@@ -77,7 +77,7 @@ function Faults({ of }: { of: Preview }) {
   if (faults.length + warnings.length === 0) return null;
   return (
     <section className="section faults">
-      <h2>{faults.length > 0 ? "A run would stop at these problems" : "Warnings"}</h2>
+      <h2>{faults.length > 0 ? "A job would stop at these problems" : "Warnings"}</h2>
       <ul>
         {faults.map((f) => (
           <li key={f.code + f.message}>

@@ -21,7 +21,7 @@ function what(row: CheckedRow): string {
   return (causes.length > 0 ? causes : row.findings).map((f) => f.message).join("; ");
 }
 
-/** The rows that a run leaves out or changes, each with the reason. */
+/** The rows that a job leaves out or changes, each with the reason. */
 export function Found({ id, config }: { id: string; config: Record<string, unknown> }) {
   const [kind, setKind] = useState("");
   const { data, hasNextPage, fetchNextPage, isFetchingNextPage } = useInfiniteQuery(checkedRows(id, config));

@@ -1,5 +1,5 @@
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
-import { failures, machines, resumeRun, session } from "../../api/calls.ts";
+import { failures, nodes, resumeJob, session } from "../../api/calls.ts";
 import type { Failure } from "../../api/types.ts";
 import { Link } from "../../app/router.tsx";
 import { needsChange } from "../../parts/causes.ts";
@@ -8,7 +8,7 @@ import { useTitle } from "../../parts/title.ts";
 import { Pending, Trouble } from "../../parts/trouble.tsx";
 import "./failed.css";
 
-/** Failed runs, grouped by cause: what to do next. */
+/** Failed jobs, grouped by cause: what to do next. */
 export function Failed() {
   useTitle("Failed");
   const { data, error, refetch } = useQuery(failures);
@@ -17,9 +17,9 @@ export function Failed() {
   if (data.length === 0) {
     return (
       <div className="empty">
-        <h1>No failed runs</h1>
+        <h1>No failed jobs</h1>
         <p>
-          When a run fails, its cause and what to do about it appear here. <Link href="/">See all runs</Link>
+          When a job fails, its cause and what to do about it appear here. <Link href="/">See all jobs</Link>
         </p>
       </div>
     );
@@ -45,21 +45,21 @@ const advice: Record<string, string> = {
   bad_input: "Correct the data, then run it again with the new file.",
   config: "Change the settings, then run it again.",
   unsupported: "Change the settings, then run it again.",
-  resources: "Run it again with smaller settings, or free memory on the machine and resume.",
+  resources: "Run it again with smaller settings, or free memory on the node and resume.",
   transient: "Resume it: this is often over after a while.",
-  crashed: "The log of the run says more. Fix the cause, then resume.",
+  crashed: "The log of the job says more. Fix the cause, then resume.",
 };
 
 function Cause({ of: f, mayChange }: { of: Failure; mayChange: boolean }) {
   const client = useQueryClient();
-  const runs = [...new Set(f.items.map((i) => i.job_id))];
-  const { data: all } = useQuery(machines);
+  const jobs = [...new Set(f.items.map((i) => i.job_id))];
+  const { data: all } = useQuery(nodes);
   const again = needsChange(f);
   const places = new Set(f.items.map((i) => i.node_id));
   const suspect = !again && f.items.length > 2 && places.size === 1 && (all?.length ?? 0) > 1;
   const { mutate, error, isPending } = useMutation({
     mutationFn: async () => {
-      const answers = await Promise.allSettled(runs.map(resumeRun));
+      const answers = await Promise.allSettled(jobs.map(resumeJob));
       const refused = answers.filter((a) => a.status === "rejected");
       if (refused[0]) throw refused[0].reason;
     },
@@ -68,19 +68,19 @@ function Cause({ of: f, mayChange }: { of: Failure; mayChange: boolean }) {
   const newest = f.items[0];
   const change = newest && (
     <Link className={again ? "button primary" : "button"} href={`/new?from=${newest.job_id}`}>
-      {runs.length > 1 ? "Run the newest again with changes" : "Run again with changes"}
+      {jobs.length > 1 ? "Run the newest again with changes" : "Run again with changes"}
     </Link>
   );
   const resume = (
     <button className={again ? "button" : "button primary"} disabled={isPending} onClick={() => mutate()}>
-      {isPending ? "Resuming…" : runs.length > 1 ? `Resume ${plural(runs.length, "run")}` : "Resume"}
+      {isPending ? "Resuming…" : jobs.length > 1 ? `Resume ${plural(jobs.length, "job")}` : "Resume"}
     </button>
   );
   return (
     <section className="cause">
       <div>
         <h2>{sentence(f.message)}</h2>
-        <p>{statement(f.hint || advice[f.class] || "The log of the run says more.")}</p>
+        <p>{statement(f.hint || advice[f.class] || "The log of the job says more.")}</p>
         {mayChange && (
           <div className="row">
             {again ? change : resume}
@@ -92,7 +92,7 @@ function Cause({ of: f, mayChange }: { of: Failure; mayChange: boolean }) {
       <div>
         {suspect && (
           <p>
-            All failed on <Link href="/machines">{f.items[0]!.node_name}</Link>, so the machine may be the cause.
+            All failed on <Link href="/nodes">{f.items[0]!.node_name}</Link>, so the node may be the cause.
           </p>
         )}
         <ul>
@@ -119,7 +119,7 @@ function Cause({ of: f, mayChange }: { of: Failure; mayChange: boolean }) {
 function Item({ of: i, cause }: { of: Failure["items"][number]; cause: string }) {
   return (
     <li>
-      <Link href={`/runs/${i.job_id}`}>{i.job_name || i.job_id}</Link>:{" "}
+      <Link href={`/jobs/${i.job_id}`}>{i.job_name || i.job_id}</Link>:{" "}
       <span className="second" title={moment(i.at)}>
         {i.stage}
         {i.node_name && ` on ${i.node_name}`}, {ago(i.at)}

@@ -9,7 +9,7 @@ import { AddModel } from "./add-model.tsx";
 import { Tuned } from "./tuned.tsx";
 import "./models.css";
 
-/** What a run can start from: base models, and models that earlier runs have tuned. */
+/** What a job can start from: base models, and models that earlier jobs have tuned. */
 export function Models() {
   useTitle("Models");
   const { data, error, refetch } = useQuery(models);
@@ -20,7 +20,7 @@ export function Models() {
       <div className="heading">
         <h1>Models</h1>
       </div>
-      {bases.length > 0 ? <Bases list={bases} /> : <p>There is no base model yet. Add one, and runs can start from it.</p>}
+      {bases.length > 0 ? <Bases list={bases} /> : <p>There is no base model yet. Add one, and jobs can start from it.</p>}
       <AddModel open={bases.length === 0} />
       <Tuned />
     </div>
@@ -59,7 +59,7 @@ function Bases({ list }: { list: Model[] }) {
               {origin(m)}
             </td>
             <td className="actions">
-              <Link href={`/new?model=${encodeURIComponent(m.name)}`}>Start a run</Link> <Link href={`/?model=${encodeURIComponent(m.name)}`}>See its runs</Link>
+              <Link href={`/new?model=${encodeURIComponent(m.name)}`}>Start a job</Link> <Link href={`/?model=${encodeURIComponent(m.name)}`}>See its jobs</Link>
             </td>
           </tr>
         ))}

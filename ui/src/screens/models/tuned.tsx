@@ -7,7 +7,7 @@ import { ago, bytes, moment } from "../../parts/format.ts";
 import { metricTitle, score } from "../../parts/metrics.ts";
 import { Pending, Trouble } from "../../parts/trouble.tsx";
 
-/** What runs have made of the base models. */
+/** What jobs have made of the base models. */
 export function Tuned() {
   const [search, setSearch] = useState("");
   const { data, error, refetch, hasNextPage, fetchNextPage, isFetchingNextPage } = useInfiniteQuery({
@@ -24,12 +24,12 @@ export function Tuned() {
       {!data ? (
         <Pending error={error} again={() => void refetch()} />
       ) : list.length === 0 ? (
-        <p className="second">{search ? "No tuned model matches." : "Each finished run adds its model here."}</p>
+        <p className="second">{search ? "No tuned model matches." : "Each finished job adds its model here."}</p>
       ) : (
         <table>
           <thead>
             <tr>
-              <th>Run</th>
+              <th>Job</th>
               <th className="more-facts">Base model</th>
               <th className="result">Base → tuned</th>
               <th className="number size">Size</th>
@@ -64,7 +64,7 @@ function Row({ model: m }: { model: Model }) {
   return (
     <tr>
       <td>
-        <Link href={`/runs/${m.name}`} className="plain strong">
+        <Link href={`/jobs/${m.name}`} className="plain strong">
           {job_name || m.name}
         </Link>
         <p className="narrow second">{scores}</p>

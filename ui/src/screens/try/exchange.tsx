@@ -81,10 +81,10 @@ function Waiting({ deployment: d, load }: { deployment?: Deployment | null; load
   const now = useClock(starting);
   if (starting) {
     const seconds = between(d.created_at, undefined, now);
-    const waits = !d.node_id && seconds > 5; // a free machine takes less
+    const waits = !d.node_id && seconds > 5; // a free node takes less
     return (
       <p className={waits ? "waiting" : "live"} role="status">
-        {waits ? sentence(d.reason || "waits for a machine") : "Loading both models"}
+        {waits ? sentence(d.reason || "waits for a node") : "Loading both models"}
         {seconds > 10 && `, ${duration(seconds)}`}
       </p>
     );

@@ -1,15 +1,15 @@
 import { useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
-import { deploymentOf, machines, undeploy } from "../../api/calls.ts";
+import { deploymentOf, nodes, undeploy } from "../../api/calls.ts";
 import type { Deployment } from "../../api/types.ts";
 import { Trouble } from "../../parts/trouble.tsx";
 
-/** Says whether the models take up memory on a machine, and frees it. */
+/** Says whether the models take up memory on a node, and frees it. */
 export function Loaded({ deployment: d }: { deployment?: Deployment | null }) {
   const client = useQueryClient();
-  const nodes = useQuery(machines).data ?? [];
+  const all = useQuery(nodes).data ?? [];
   const [error, setError] = useState<unknown>();
-  const on = nodes.find((n) => n.id === d?.node_id)?.name ?? d?.node_id;
+  const on = all.find((n) => n.id === d?.node_id)?.name ?? d?.node_id;
   async function unload() {
     setError(undefined);
     try {
@@ -19,7 +19,7 @@ export function Loaded({ deployment: d }: { deployment?: Deployment | null }) {
     }
   }
   if (d === undefined) return null;
-  if (d?.state !== "ready" && d?.state !== "starting") return <span className="second">The first question loads both models on a machine.</span>;
+  if (d?.state !== "ready" && d?.state !== "starting") return <span className="second">The first question loads both models on a node.</span>;
   return (
     <>
       {d.state === "ready" ? (

@@ -1,11 +1,11 @@
 import { useInfiniteQuery, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState, type FormEvent } from "react";
-import { deploy, deploymentOf, outputs, run as runQuery, tunedModels } from "../../api/calls.ts";
+import { deploy, deploymentOf, outputs, job as jobQuery, tunedModels } from "../../api/calls.ts";
 import type { Answer, Model } from "../../api/types.ts";
 import { Link, setQuery, useLocation } from "../../app/router.tsx";
 import { Command } from "../../parts/command.tsx";
 import { ago } from "../../parts/format.ts";
-import { useRunName } from "../../parts/run-name.ts";
+import { useJobName } from "../../parts/job-name.ts";
 import { useTitle } from "../../parts/title.ts";
 import { Pending, Trouble } from "../../parts/trouble.tsx";
 import { Exchange } from "./exchange.tsx";
@@ -31,15 +31,15 @@ interface Question {
 
 function Conversation({ job, models }: { job: string; models: Model[] }) {
   const client = useQueryClient();
-  const { data: run, error: missing } = useQuery(runQuery(job));
-  const name = useRunName(job, run);
+  const { data: detail, error: missing } = useQuery(jobQuery(job));
+  const name = useJobName(job, detail);
   const deployment = useQuery(deploymentOf(job)).data;
   const [text, setText] = useState("");
   const [asked, setAsked] = useState<Question[]>([]);
   const [error, setError] = useState<unknown>();
   const model = models.find((m) => m.name === job);
-  const base = run?.model ?? "";
-  const evaluation = run && outputs(run).evaluation;
+  const base = detail?.model ?? "";
+  const evaluation = detail && outputs(detail).evaluation;
   const samples = evaluation?.answers ?? [];
   const rest = samples.filter((s) => !asked.some((q) => q.text === s.input));
 
@@ -80,13 +80,13 @@ function Conversation({ job, models }: { job: string; models: Model[] }) {
       {evaluation?.verdict && (
         <p className="verdict">
           {evaluation.verdict.text}{" "}
-          <Link href={`/runs/${job}`} className="nowrap">
-            See the run
+          <Link href={`/jobs/${job}`} className="nowrap">
+            See the job
           </Link>
         </p>
       )}
-      <Trouble error={!run && missing} />
-      {(run || !missing) && (
+      <Trouble error={!detail && missing} />
+      {(job || !missing) && (
         <form onSubmit={submit}>
           <textarea
             aria-label="Your text"
@@ -147,10 +147,10 @@ function NoModel() {
   return (
     <div className="empty">
       <h1>There is no tuned model yet</h1>
-      <p>When a run has finished, you can ask its model and the base model the same question here.</p>
+      <p>When a job has finished, you can ask its model and the base model the same question here.</p>
       <p>
         <Link className="button primary" href="/new">
-          New run
+          New job
         </Link>
       </p>
       <p className="second">Or on the command line:</p>
