@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api"
@@ -8,7 +9,7 @@ import (
 
 // User returns an account.
 func (v View) User(id string) (api.User, error) {
-	r := first[userRow](v.begin(), tableUsers, "id", id)
+	r := tableUsers.get(v, id)
 	if r == nil {
 		return api.User{}, notFound("there is no user %q", id)
 	}
@@ -17,7 +18,7 @@ func (v View) User(id string) (api.User, error) {
 
 // UserByEmail returns the account with an e-mail address, in any case, and its password hash.
 func (v View) UserByEmail(email string) (u api.User, password string, err error) {
-	r := first[userRow](v.begin(), tableUsers, "email", strings.ToLower(email))
+	r := usersByEmail.get(v, strings.ToLower(email))
 	if r == nil || email == "" {
 		return api.User{}, "", notFound("there is no user with the e-mail address %q", email)
 	}
@@ -27,7 +28,7 @@ func (v View) UserByEmail(email string) (u api.User, password string, err error)
 // Users returns the accounts by id.
 func (v View) Users() []api.User {
 	var out []api.User
-	for _, r := range all[userRow](v.begin(), tableUsers, "id_prefix") {
+	for r := range tableUsers.each(v) {
 		out = append(out, r.public())
 	}
 	return out
@@ -35,7 +36,7 @@ func (v View) Users() []api.User {
 
 // Workspace returns a workspace. The default one always exists.
 func (v View) Workspace(name string) (api.Workspace, error) {
-	if r := first[api.Workspace](v.begin(), tableWorkspaces, "id", name); r != nil {
+	if r := tableWorkspaces.get(v, name); r != nil {
 		return *r, nil
 	}
 	if name == api.DefaultWorkspace && v.Sees(name) {
@@ -46,13 +47,8 @@ func (v View) Workspace(name string) (api.Workspace, error) {
 
 // Workspaces returns the workspaces by name.
 func (v View) Workspaces() []api.Workspace {
-	list := copies(all[api.Workspace](v.begin(), tableWorkspaces, "id_prefix"))
-	for _, w := range list {
-		if w.Name == api.DefaultWorkspace {
-			return list
-		}
-	}
-	if !v.Sees(api.DefaultWorkspace) {
+	list := tableWorkspaces.list(v)
+	if !v.Sees(api.DefaultWorkspace) || slices.ContainsFunc(list, func(w api.Workspace) bool { return w.Name == api.DefaultWorkspace }) {
 		return list
 	}
 	return append([]api.Workspace{{Name: api.DefaultWorkspace, Members: []api.Member{}}}, list...)

@@ -23,21 +23,19 @@ func (s *Store) AdaptTo(v View, index uint64) error {
 	defer func() { m.txn.Abort() }()
 	from := v.begin()
 	restored := m.cluster()
-	for _, table := range []string{tableServers, tableCluster} {
-		if _, err := m.txn.DeleteAll(table, "id"); err != nil {
-			return fmt.Errorf("state: adapt the backup: %s: %w", table, err)
-		}
-		m.copyRows(from, table)
-	}
+	tableServers.removeAll(m)
+	tableServers.copyFrom(m, from)
+	tableCluster.removeAll(m)
+	tableCluster.copyFrom(m, from)
 	m.keepSettings(restored)
-	m.copyRows(from, tableRevoked)
+	tableRevoked.copyFrom(m, from)
 	m.dropRevoked(from)
 	m.dropLinks()
 	m.keepUsers(from)
 	m.keepMembers(from)
-	m.copyRows(from, tableTokens)
+	tableTokens.copyFrom(m, from)
 	m.keepAudit(v)
-	m.put(tableMeta, &metaRow{Key: metaIndex, Value: index})
+	tableMeta.put(m, &metaRow{Key: metaIndex, Value: index})
 	if m.err != nil {
 		return fmt.Errorf("state: adapt the backup: %w", m.err)
 	}
@@ -45,35 +43,23 @@ func (s *Store) AdaptTo(v View, index uint64) error {
 	return nil
 }
 
-// copyRows copies all rows of a table from another state.
-func (m *mutation) copyRows(from rows, table string) {
-	it, err := from.Get(table, "id")
-	if err != nil {
-		m.setErr(fmt.Errorf("%s: %w", table, err))
-		return
-	}
-	for row := it.Next(); row != nil; row = it.Next() {
-		m.put(table, row)
-	}
-}
-
 // dropRevoked drops what was revoked from a restored state. A removed node may have attempts in the
 // backup, so it is not removed but rejected; its attempts move when its lease ends.
 func (m *mutation) dropRevoked(valid rows) {
-	for _, r := range all[revokedRow](m.txn, tableRevoked, "id") {
-		if t := first[api.Token](m.txn, tableTokens, "id", r.ID); t != nil {
-			m.remove(tableTokens, t)
+	for _, r := range tableRevoked.all(m) {
+		if t := tableTokens.get(m, r.ID); t != nil {
+			tableTokens.remove(m, t)
 		}
-		if u := first[userRow](m.txn, tableUsers, "id", r.ID); u != nil {
-			m.remove(tableUsers, u)
+		if u := tableUsers.get(m, r.ID); u != nil {
+			tableUsers.remove(m, u)
 		}
-		n := first[api.Node](m.txn, tableNodes, "id", r.ID)
-		if n == nil || first[api.Node](valid, tableNodes, "id", r.ID) != nil {
+		n := tableNodes.get(m, r.ID)
+		if n == nil || tableNodes.get(valid, r.ID) != nil {
 			continue
 		}
 		rejected := *n
 		rejected.Approval, rejected.Index = api.ApprovalRejected, m.index
-		m.put(tableNodes, &rejected)
+		tableNodes.put(m, &rejected)
 	}
 }
 
@@ -81,24 +67,24 @@ func (m *mutation) dropRevoked(valid rows) {
 // account that was disabled since stays so. If two accounts have the same e-mail address, the one of
 // the backup loses it: an admin can give it another one.
 func (m *mutation) keepUsers(from rows) {
-	for _, u := range all[userRow](from, tableUsers, "id_prefix") {
-		if same := first[userRow](m.txn, tableUsers, "email", strings.ToLower(u.Email)); same != nil && same.ID != u.ID {
+	for _, u := range tableUsers.all(from) {
+		if same := usersByEmail.get(m, strings.ToLower(u.Email)); same != nil && same.ID != u.ID {
 			other := *same
 			other.Email, other.Index = "", m.index
-			m.put(tableUsers, &other)
+			tableUsers.put(m, &other)
 		}
-		m.put(tableUsers, u)
+		tableUsers.put(m, u)
 	}
 }
 
 // keepMembers keeps the members that the cluster's workspaces have, so that somebody who was removed since
 // the backup stays out. Accounts that only the backup has are members as before.
 func (m *mutation) keepMembers(from rows) {
-	own := func(name string) *api.Workspace { return first[api.Workspace](from, tableWorkspaces, "id", name) }
-	if w := own(api.DefaultWorkspace); w != nil && first[api.Workspace](m.txn, tableWorkspaces, "id", w.Name) == nil {
-		m.put(tableWorkspaces, w)
+	own := func(name string) *api.Workspace { return tableWorkspaces.get(from, name) }
+	if w := own(api.DefaultWorkspace); w != nil && tableWorkspaces.get(m, w.Name) == nil {
+		tableWorkspaces.put(m, w)
 	}
-	for _, w := range all[api.Workspace](m.txn, tableWorkspaces, "id_prefix") {
+	for _, w := range tableWorkspaces.all(m) {
 		now := own(w.Name)
 		if now == nil {
 			continue
@@ -106,11 +92,11 @@ func (m *mutation) keepMembers(from rows) {
 		merged := *w
 		merged.Members, merged.Index = append([]api.Member{}, now.Members...), m.index
 		for _, member := range w.Members {
-			if first[userRow](from, tableUsers, "id", member.UserID) == nil && first[userRow](m.txn, tableUsers, "id", member.UserID) != nil {
+			if tableUsers.get(from, member.UserID) == nil && tableUsers.get(m, member.UserID) != nil {
 				merged.Members = append(merged.Members, member)
 			}
 		}
-		m.put(tableWorkspaces, &merged)
+		tableWorkspaces.put(m, &merged)
 	}
 }
 
@@ -120,7 +106,7 @@ func (v View) TokensNotIn(other View) (tokens []api.Token, nodes int) {
 	txn := other.begin()
 	for _, t := range v.Tokens() {
 		switch {
-		case first[api.Token](txn, tableTokens, "id", t.ID) != nil:
+		case tableTokens.get(txn, t.ID) != nil:
 		case t.NodeID != "":
 			nodes++
 		default:
@@ -133,11 +119,5 @@ func (v View) TokensNotIn(other View) (tokens []api.Token, nodes int) {
 
 // Used reports whether the state has jobs or datasets, which a restore would discard.
 func (v View) Used() bool {
-	txn := v.begin()
-	for _, table := range []string{tableJobs, tableDatasets} {
-		if row, err := txn.First(table, "id"); err == nil && row != nil {
-			return true
-		}
-	}
-	return false
+	return first(tableJobs.each(v)) != nil || first(tableDatasets.each(v)) != nil
 }

@@ -31,7 +31,7 @@ const (
 
 // live returns the attempt with this fence, or nil if it has ended.
 func (m *mutation) live(fence uint64) *attemptRow {
-	a := first[attemptRow](m.txn, tableAttempts, "id", fence)
+	a := tableAttempts.get(m, fence)
 	if a == nil || a.State.Terminal() {
 		return nil
 	}
@@ -42,8 +42,8 @@ func (m *mutation) live(fence uint64) *attemptRow {
 func (m *mutation) end(have *attemptRow, s api.AttemptState, e *api.StageError, at time.Time) *attemptRow {
 	a := *have
 	a.State, a.Error, a.FinishedAt, a.Index = s, e, &at, m.index
-	m.put(tableAttempts, &a)
-	m.put(tableDesired, &desiredRow{NodeID: a.NodeID, Index: m.index})
+	tableAttempts.put(m, &a)
+	m.changeDesired(a.NodeID)
 	return &a
 }
 
@@ -68,7 +68,7 @@ func (c PlaceAttempts) apply(m *mutation) (Result, error) {
 // place creates an attempt. It returns domain errors before it changes anything,
 // so that the rest of the batch can still be applied.
 func (m *mutation) place(c Placement, fence uint64) (number int, err error) {
-	have := first[stageRow](m.txn, tableStages, "name", c.JobID, c.Stage)
+	have := stagesByName.get(m, c.JobID, c.Stage)
 	if have == nil {
 		return 0, notFound("there is no stage %q in job %q", c.Stage, c.JobID)
 	}
@@ -86,11 +86,11 @@ func (m *mutation) place(c Placement, fence uint64) (number int, err error) {
 	s.Fence, s.NodeID = fence, c.NodeID
 	s.NotBefore, s.StartedAt, s.FinishedAt, s.Error = nil, nil, nil, nil
 	s.Artifacts = nil // of the failed attempt
-	m.put(tableAttempts, &attemptRow{Slot: c.Slot, Attempt: api.Attempt{
+	tableAttempts.put(m, &attemptRow{Slot: c.Slot, Attempt: api.Attempt{
 		Fence: fence, JobID: c.JobID, Stage: c.Stage, Number: s.Attempt, NodeID: c.NodeID,
 		State: api.AttemptPlaced, Devices: c.Devices, TraceParent: c.TraceParent, PlacedAt: c.At, Index: m.index,
 	}})
-	m.put(tableDesired, &desiredRow{NodeID: c.NodeID, Index: m.index})
+	m.changeDesired(c.NodeID)
 	if err := m.moveJob(c.JobID, api.JobRunning, "", c.At); err != nil {
 		return 0, fmt.Errorf("job %s has a ready stage but cannot run: %s", c.JobID, err.Error())
 	}
@@ -99,14 +99,14 @@ func (m *mutation) place(c Placement, fence uint64) (number int, err error) {
 
 // fits checks a placement against the current state, since the plan was based on an earlier one.
 func (m *mutation) fits(c Placement, s *stageRow) error {
-	n := first[api.Node](m.txn, tableNodes, "id", c.NodeID)
+	n := tableNodes.get(m, c.NodeID)
 	if n == nil {
 		return notFound("there is no node %q", c.NodeID)
 	}
 	if n.Approval != "" {
 		return conflict("node %q is %s: an administrator must approve it first", n.ID, n.Approval)
 	}
-	if j := first[jobRow](m.txn, tableJobs, "id", c.JobID); j != nil && !mayRun(n, HomeOf(j.Workspace)) {
+	if j := tableJobs.get(m, c.JobID); j != nil && !mayRun(n, HomeOf(j.Workspace)) {
 		return conflict("node %s runs only jobs of other workspaces", c.NodeID)
 	}
 	if n.Drain {
@@ -116,7 +116,7 @@ func (m *mutation) fits(c Placement, s *stageRow) error {
 		return conflict("node %s does not have the engine %s", c.NodeID, e)
 	}
 	used := Usage{NodeID: c.NodeID}
-	for _, a := range all[attemptRow](m.txn, tableAttempts, "live", c.NodeID) {
+	for _, a := range liveAttempts.all(m, c.NodeID) {
 		used.add(a)
 	}
 	d := c.Devices
@@ -162,7 +162,7 @@ func (m *mutation) report(r Report) error {
 	default:
 		return invalid("state", "is %q, want running, succeeded, failed or cancelled", r.Report.State)
 	}
-	a := first[attemptRow](m.txn, tableAttempts, "id", r.Fence)
+	a := tableAttempts.get(m, r.Fence)
 	if a == nil {
 		return staleFence("there is no attempt with the fence %d", r.Fence)
 	}
@@ -176,7 +176,7 @@ func (m *mutation) report(r Report) error {
 		}
 		return staleFence("the report is too late: attempt %d of stage %s of job %s already ended as %s", a.Number, a.Stage, a.JobID, a.State)
 	}
-	s := first[stageRow](m.txn, tableStages, "name", a.JobID, a.Stage)
+	s := stagesByName.get(m, a.JobID, a.Stage)
 	if s == nil || s.Fence != a.Fence || s.State != api.StageRunning {
 		return staleFence("attempt %d of stage %s of job %s is not the current one", a.Number, a.Stage, a.JobID)
 	}
@@ -224,7 +224,7 @@ func (m *mutation) stopped(have *attemptRow, at time.Time) error {
 	}
 	a := *have
 	a.StoppedAt, a.Index = &at, m.index
-	m.put(tableAttempts, &a)
+	tableAttempts.put(m, &a)
 	return nil
 }
 
@@ -246,10 +246,10 @@ func (m *mutation) start(have *attemptRow, s *stageRow, at time.Time) error {
 	if a.StartedAt == nil {
 		a.StartedAt = &at
 	}
-	m.put(tableAttempts, &a)
+	tableAttempts.put(m, &a)
 	stage := *s
 	stage.StartedAt, stage.Index = a.StartedAt, m.index
-	m.put(tableStages, &stage)
+	tableStages.put(m, &stage)
 	return nil
 }
 
@@ -305,7 +305,7 @@ func (m *mutation) retry(s *stageRow, reason string, e *api.StageError, notBefor
 // continues here.
 func (m *mutation) deadLetter(s *stageRow, a *attemptRow, e *api.StageError, events []api.Event, at time.Time) error {
 	s.Error, s.FinishedAt, s.NotBefore = e, &at, nil
-	m.put(tableDead, &api.DeadLetter{JobID: s.JobID, Stage: s.Name, Fence: a.Fence,
+	tableDead.put(m, &api.DeadLetter{JobID: s.JobID, Stage: s.Name, Fence: a.Fence,
 		Tries: s.Tries, NodeID: a.NodeID, Error: *e, Artifacts: s.Artifacts, Events: events, CreatedAt: at})
 	if err := m.move(s, api.StageFailed, e.Message, e.Code, at); err != nil {
 		return err
@@ -317,25 +317,20 @@ func (c RecordCheckpoint) apply(m *mutation) (Result, error) {
 	if c.Saved.Name == "" {
 		return Result{}, invalid("name", "is required")
 	}
-	a := first[attemptRow](m.txn, tableAttempts, "id", c.Fence)
+	a := tableAttempts.get(m, c.Fence)
 	if a == nil {
 		return Result{}, staleFence("there is no attempt with the fence %d", c.Fence)
 	}
-	have := first[stageRow](m.txn, tableStages, "name", a.JobID, a.Stage)
+	have := stagesByName.get(m, a.JobID, a.Stage)
 	if !maySave(a, have) {
 		return Result{}, staleFence("attempt %d of stage %s of job %s is no longer current and cannot save checkpoints", a.Number, a.Stage, a.JobID)
 	}
 	s := *have
-	var kept []api.Checkpoint
-	for _, k := range s.Checkpoints {
-		if k.Name != c.Saved.Name {
-			kept = append(kept, k)
-		}
-	}
+	kept := slices.DeleteFunc(slices.Clone(s.Checkpoints), func(k api.Checkpoint) bool { return k.Name == c.Saved.Name })
 	kept = append(kept, api.Checkpoint{Name: c.Saved.Name, Fence: c.Fence, Files: c.Saved.Files, CreatedAt: c.At})
 	s.Checkpoints = kept[max(0, len(kept)-MaxCheckpoints):]
 	s.Index = m.index
-	m.put(tableStages, &s)
+	tableStages.put(m, &s)
 	return Result{Created: true}, nil
 }
 
@@ -356,7 +351,7 @@ func (c MarkUnknown) apply(m *mutation) (Result, error) {
 		}
 		a := *have
 		a.State, a.UnknownAt, a.Index = api.AttemptUnknown, &c.At, m.index
-		m.put(tableAttempts, &a)
+		tableAttempts.put(m, &a)
 	}
 	return Result{}, nil
 }
@@ -372,7 +367,7 @@ func (c Reconnected) apply(m *mutation) (Result, error) {
 		if a.StartedAt == nil {
 			a.State = api.AttemptPlaced
 		}
-		m.put(tableAttempts, &a)
+		tableAttempts.put(m, &a)
 	}
 	return Result{}, nil
 }
@@ -384,7 +379,7 @@ func (c MarkLost) apply(m *mutation) (Result, error) {
 			continue
 		}
 		a := m.end(have, api.AttemptLost, nil, c.At)
-		s := first[stageRow](m.txn, tableStages, "name", a.JobID, a.Stage)
+		s := stagesByName.get(m, a.JobID, a.Stage)
 		if s == nil || s.Fence != a.Fence || s.State != api.StageRunning {
 			continue
 		}

@@ -14,7 +14,7 @@ func (c UpsertNode) apply(m *mutation) (Result, error) {
 	// These fields belong to the leader's memory, not to the replicated state.
 	n.Status, n.LastSeen, n.Running = "", nil, 0
 	n.CreatedAt, n.Index = c.At, m.index
-	have := first[api.Node](m.txn, tableNodes, "id", n.ID)
+	have := tableNodes.get(m, n.ID)
 	if have != nil {
 		if !bytes.Equal(have.PublicKey, n.PublicKey) {
 			return Result{}, conflict("node %q is registered with another key: delete the agent's identity to join as a new node", n.ID)
@@ -26,24 +26,23 @@ func (c UpsertNode) apply(m *mutation) (Result, error) {
 			return Result{}, nil
 		}
 	}
-	m.put(tableNodes, &n)
+	tableNodes.put(m, &n)
 	return Result{Created: have == nil}, nil
 }
 
 func (c SetDrain) apply(m *mutation) (Result, error) {
-	have := first[api.Node](m.txn, tableNodes, "id", c.NodeID)
-	if have == nil {
-		return Result{}, notFound("there is no node %q", c.NodeID)
+	n, err := tableNodes.find(m, c.NodeID)
+	if err != nil {
+		return Result{}, err
 	}
-	byAdmin := have.Drain && !have.OwnDrain
+	byAdmin := n.Drain && !n.OwnDrain
 	if c.Own && !c.Drain && byAdmin {
 		return Result{}, conflict("an admin has drained node %q, so only an admin can put it back to work", c.NodeID)
 	}
 	own := c.Own && c.Drain && !byAdmin
-	if have.Drain != c.Drain || have.OwnDrain != own {
-		n := *have
+	if n.Drain != c.Drain || n.OwnDrain != own {
 		n.Drain, n.OwnDrain, n.Index = c.Drain, own, m.index
-		m.put(tableNodes, &n)
+		tableNodes.put(m, &n)
 	}
 	return Result{}, nil
 }
@@ -53,7 +52,7 @@ func (c CreateDataset) apply(m *mutation) (Result, error) {
 	if err := checkID("id", d.ID); err != nil {
 		return Result{}, err
 	}
-	if have := first[api.Dataset](m.txn, tableDatasets, "id", d.ID); have != nil {
+	if have := tableDatasets.get(m, d.ID); have != nil {
 		if have.SHA256 == d.SHA256 && have.Size == d.Size {
 			return Result{}, nil
 		}
@@ -63,7 +62,7 @@ func (c CreateDataset) apply(m *mutation) (Result, error) {
 		return Result{}, conflict("dataset %q was deleted while its file was being uploaded: upload it again", d.ID)
 	}
 	d.Index = m.index
-	m.put(tableDatasets, &d)
+	tableDatasets.put(m, &d)
 	return Result{Created: true}, nil
 }
 
@@ -78,28 +77,28 @@ func (c CreateToken) apply(m *mutation) (Result, error) {
 	if t.MaxUses < 0 {
 		return Result{}, invalid("max_uses", "is %d, want 0 or more", t.MaxUses)
 	}
-	if have := first[api.Token](m.txn, tableTokens, "id", t.ID); have != nil {
+	if have := tableTokens.get(m, t.ID); have != nil {
 		if bytes.Equal(have.Hash, t.Hash) {
 			return Result{}, nil
 		}
 		return Result{}, conflict("token %q already exists", t.ID)
 	}
-	if other := first[api.Token](m.txn, tableTokens, "hash", string(t.Hash)); other != nil {
+	if other := tokensByHash.get(m, string(t.Hash)); other != nil {
 		return Result{}, conflict("token %q already has this secret", other.ID)
 	}
-	if t.UserID != "" && first[userRow](m.txn, tableUsers, "id", t.UserID) == nil {
+	if t.UserID != "" && tableUsers.get(m, t.UserID) == nil {
 		return Result{}, notFound("there is no user %q", t.UserID)
 	}
-	if t.IssuedBy != "" && !isEnabledAdmin(first[userRow](m.txn, tableUsers, "id", t.IssuedBy)) {
+	if t.IssuedBy != "" && !isEnabledAdmin(tableUsers.get(m, t.IssuedBy)) {
 		return Result{}, conflict("user %q is no longer an admin", t.IssuedBy)
 	}
 	t.Index = m.index
-	m.put(tableTokens, &t)
+	tableTokens.put(m, &t)
 	return Result{Created: true}, nil
 }
 
 func (c RevokeToken) apply(m *mutation) (Result, error) {
-	t := first[api.Token](m.txn, tableTokens, "id", c.ID)
+	t := tableTokens.get(m, c.ID)
 	if t == nil {
 		return Result{}, notFound("there is no token %q", c.ID)
 	}
@@ -116,32 +115,30 @@ func (c UpsertServer) apply(m *mutation) (Result, error) {
 	if err := checkID("id", s.ID); err != nil {
 		return Result{}, err
 	}
-	if have := first[Server](m.txn, tableServers, "id", s.ID); have != nil {
+	if have := tableServers.get(m, s.ID); have != nil {
 		s.Index = have.Index
 		if s == *have {
 			return Result{}, nil
 		}
 	}
 	s.Index = m.index
-	m.put(tableServers, &s)
+	tableServers.put(m, &s)
 	return Result{Created: true}, nil
 }
 
 func (c RemoveServer) apply(m *mutation) (Result, error) {
-	if s := first[Server](m.txn, tableServers, "id", c.ID); s != nil {
-		m.remove(tableServers, s)
-	}
+	tableServers.remove(m, &Server{ID: c.ID})
 	return Result{}, nil
 }
 
 func (c SetMinVersion) apply(m *mutation) (Result, error) {
-	have := first[metaRow](m.txn, tableMeta, "id", metaMinVersion)
+	have := tableMeta.get(m, metaMinVersion)
 	if c.Version < 1 {
 		return Result{}, invalid("version", "is %d, want 1 or more", c.Version)
 	}
 	if have != nil && uint64(c.Version) <= have.Value {
 		return Result{}, nil
 	}
-	m.put(tableMeta, &metaRow{Key: metaMinVersion, Value: uint64(c.Version)})
+	tableMeta.put(m, &metaRow{Key: metaMinVersion, Value: uint64(c.Version)})
 	return Result{}, nil
 }

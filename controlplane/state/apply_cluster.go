@@ -11,14 +11,18 @@ import (
 // clusterKey is the key of the only row of tableCluster.
 const clusterKey = "cluster"
 
-// cluster returns a copy of the cluster's row.
+// cluster returns a copy of the cluster's row, which is empty before the first change.
 func (m *mutation) cluster() clusterRow {
-	row := clusterRow{Key: clusterKey}
-	if have := first[clusterRow](m.txn, tableCluster, "id", clusterKey); have != nil {
-		row = *have
-	}
+	row := m.view().cluster()
 	row.Index = m.index
 	return row
+}
+
+func (v View) cluster() clusterRow {
+	if row := tableCluster.get(v, clusterKey); row != nil {
+		return *row
+	}
+	return clusterRow{Key: clusterKey}
 }
 
 func (c SetKeyring) apply(m *mutation) (Result, error) {
@@ -33,14 +37,14 @@ func (c SetKeyring) apply(m *mutation) (Result, error) {
 		return Result{}, conflict("the cluster already has a keyring")
 	}
 	row.Keyring = c.Keyring
-	m.put(tableCluster, &row)
+	tableCluster.put(m, &row)
 	return Result{Created: true}, nil
 }
 
 func (c SetClusterSettings) apply(m *mutation) (Result, error) {
 	row := m.cluster()
 	row.Settings, row.SettingsIndex = c.Settings, m.index
-	m.put(tableCluster, &row)
+	tableCluster.put(m, &row)
 	return Result{}, nil
 }
 
@@ -58,7 +62,7 @@ func (c SetStores) apply(m *mutation) (Result, error) {
 		}
 	}
 	row.Stores, row.StoresIndex = &c.Stores, m.index
-	m.put(tableCluster, &row)
+	tableCluster.put(m, &row)
 	return Result{}, nil
 }
 
@@ -73,7 +77,7 @@ func (c UseToken) apply(m *mutation) (Result, error) {
 
 // usableToken returns a join token if by may use it at this time.
 func usableToken(m *mutation, id, by string, at time.Time) (*api.Token, error) {
-	t := first[api.Token](m.txn, tableTokens, "id", id)
+	t := tableTokens.get(m, id)
 	switch {
 	case t == nil || t.NodeID != "":
 		return nil, invalid("token", "is not a valid join token: it may have been revoked")
@@ -93,7 +97,7 @@ func (m *mutation) use(t *api.Token, by string) {
 	used := *t
 	used.UsedBy = append(slices.Clone(t.UsedBy), by)
 	used.Index = m.index
-	m.put(tableTokens, &used)
+	tableTokens.put(m, &used)
 }
 
 func (c EnrolNode) apply(m *mutation) (Result, error) {
@@ -103,7 +107,7 @@ func (c EnrolNode) apply(m *mutation) (Result, error) {
 	if c.Credential.NodeID != c.NodeID || c.Credential.Role != api.RoleNode || len(c.Credential.Hash) == 0 {
 		return Result{}, invalid("credential", "belongs to another node")
 	}
-	have := first[api.Node](m.txn, tableNodes, "id", c.NodeID)
+	have := tableNodes.get(m, c.NodeID)
 	if have != nil && !bytes.Equal(have.PublicKey, c.PublicKey) {
 		return Result{}, conflict("node %q is registered with another key: delete the agent's identity to join as a new node", c.NodeID)
 	}
@@ -123,53 +127,52 @@ func (c EnrolNode) apply(m *mutation) (Result, error) {
 		if m.cluster().Settings.RequireApproval {
 			n.Approval = api.ApprovalPending
 		}
-		m.put(tableNodes, &n)
+		tableNodes.put(m, &n)
 	}
 	m.dropCredentials(c.NodeID)
 	credential := c.Credential
 	credential.Index = m.index
-	m.put(tableTokens, &credential)
+	tableTokens.put(m, &credential)
 	return Result{Created: have == nil}, nil
 }
 
 func (m *mutation) dropCredentials(nodeID string) {
-	for _, old := range all[api.Token](m.txn, tableTokens, "node", nodeID) {
+	for _, old := range tokensByNode.all(m, nodeID) {
 		m.revoke(old)
 	}
 }
 
 // revoke removes a token and its sessions for good: a restored snapshot does not bring them back.
 func (m *mutation) revoke(t *api.Token) {
-	for _, child := range all[api.Token](m.txn, tableTokens, "parent", t.ID) {
+	for _, child := range tokensByParent.all(m, t.ID) {
 		m.revoke(child)
 	}
-	m.remove(tableTokens, t)
-	m.put(tableRevoked, &revokedRow{ID: t.ID, Index: m.index})
+	tableTokens.remove(m, t)
+	tableRevoked.put(m, &revokedRow{ID: t.ID, Index: m.index})
 }
 
 func (c ApproveNode) apply(m *mutation) (Result, error) {
-	have := first[api.Node](m.txn, tableNodes, "id", c.NodeID)
-	if have == nil {
-		return Result{}, notFound("there is no node %q", c.NodeID)
+	n, err := tableNodes.find(m, c.NodeID)
+	if err != nil {
+		return Result{}, err
 	}
 	want := ""
 	if c.Reject {
 		want = api.ApprovalRejected
 	}
-	if have.Approval != want {
-		n := *have
+	if n.Approval != want {
 		n.Approval, n.Index = want, m.index
-		m.put(tableNodes, &n)
+		tableNodes.put(m, &n)
 	}
 	return Result{}, nil
 }
 
 func (c RemoveNode) apply(m *mutation) (Result, error) {
-	have := first[api.Node](m.txn, tableNodes, "id", c.NodeID)
+	have := tableNodes.get(m, c.NodeID)
 	if have == nil {
 		return Result{}, notFound("there is no node %q", c.NodeID)
 	}
-	live := all[attemptRow](m.txn, tableAttempts, "live", c.NodeID)
+	live := liveAttempts.all(m, c.NodeID)
 	if len(live) > 0 && !c.Force {
 		return Result{}, conflict("node %q still runs something (live attempts: %d): drain it and wait, or use --force if it is gone", c.NodeID, len(live))
 	}
@@ -180,19 +183,18 @@ func (c RemoveNode) apply(m *mutation) (Result, error) {
 	if _, err := lost.apply(m); err != nil {
 		return Result{}, err
 	}
-	m.remove(tableNodes, have)
-	m.put(tableRevoked, &revokedRow{ID: c.NodeID, Index: m.index})
+	tableNodes.remove(m, have)
+	tableRevoked.put(m, &revokedRow{ID: c.NodeID, Index: m.index})
 	m.dropCredentials(c.NodeID)
 	return Result{}, nil
 }
 
 // Keyring returns the cluster's keyring, or ErrNotFound if it has none yet.
 func (v View) Keyring() (Keyring, error) {
-	r := first[clusterRow](v.begin(), tableCluster, "id", clusterKey)
-	if r == nil || len(r.Keyring.CAKey) == 0 {
-		return Keyring{}, notFound("the cluster has no keyring yet")
+	if k := v.cluster().Keyring; len(k.CAKey) > 0 {
+		return k, nil
 	}
-	return r.Keyring, nil
+	return Keyring{}, notFound("the cluster has no keyring yet")
 }
 
 // Stores returns where files and events are kept, or ErrNotFound if it is not recorded yet.
@@ -203,22 +205,17 @@ func (v View) Stores() (api.Stores, error) {
 
 // StoresAt returns what Stores does, and the index for IfUnchanged.
 func (v View) StoresAt() (api.Stores, uint64, error) {
-	if r := first[clusterRow](v.begin(), tableCluster, "id", clusterKey); r != nil && r.Stores != nil {
+	if r := v.cluster(); r.Stores != nil {
 		return *r.Stores, r.StoresIndex, nil
 	}
 	return api.Stores{}, 0, notFound("the cluster's object store is not recorded yet")
 }
 
 // ClusterSettings returns the cluster's settings.
-func (v View) ClusterSettings() api.ClusterSettings {
-	settings, _ := v.SettingsAt()
-	return settings
-}
+func (v View) ClusterSettings() api.ClusterSettings { return v.cluster().Settings }
 
 // SettingsAt returns the cluster's settings, and the index for IfUnchanged.
 func (v View) SettingsAt() (api.ClusterSettings, uint64) {
-	if r := first[clusterRow](v.begin(), tableCluster, "id", clusterKey); r != nil {
-		return r.Settings, r.SettingsIndex
-	}
-	return api.ClusterSettings{}, 0
+	r := v.cluster()
+	return r.Settings, r.SettingsIndex
 }

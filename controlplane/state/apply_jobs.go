@@ -26,21 +26,21 @@ func checkID(field, id string) error {
 }
 
 func (m *mutation) job(id string) (*jobRow, error) {
-	if r := first[jobRow](m.txn, tableJobs, "id", id); r != nil {
+	if r := tableJobs.get(m, id); r != nil {
 		return r, nil
 	}
 	return nil, m.view().noJob(id)
 }
 
 func (m *mutation) stages(jobID string) []*stageRow {
-	return all[stageRow](m.txn, tableStages, "id_prefix", jobID)
+	return tableStages.all(m, jobID)
 }
 
 func (c CreateJob) apply(m *mutation) (Result, error) {
 	if err := checkID("id", c.Spec.ID); err != nil {
 		return Result{}, err
 	}
-	if have := first[jobRow](m.txn, tableJobs, "id", c.Spec.ID); have != nil {
+	if have := tableJobs.get(m, c.Spec.ID); have != nil {
 		if have.Owner == c.Owner && sameJSON(have.spec(), c.Spec) {
 			return Result{}, nil
 		}
@@ -49,10 +49,10 @@ func (c CreateJob) apply(m *mutation) (Result, error) {
 	if m.deletion(api.DeletionJob, c.Spec.ID) != nil {
 		return Result{}, conflict("job %q was deleted: choose another id", c.Spec.ID)
 	}
-	if c.Spec.DatasetID != "" && first[api.Dataset](m.txn, tableDatasets, "id", c.Spec.DatasetID) == nil {
+	if c.Spec.DatasetID != "" && tableDatasets.get(m, c.Spec.DatasetID) == nil {
 		return Result{}, invalid("dataset", "there is no dataset %q: upload it first", c.Spec.DatasetID)
 	}
-	if c.Model != "" && first[api.Model](m.txn, tableModels, "id", c.Model) == nil {
+	if c.Model != "" && tableModels.get(m, c.Model) == nil {
 		return Result{}, invalid("config.model", "there is no model %q: import it first", c.Model)
 	}
 	for _, id := range c.Continues {
@@ -63,7 +63,7 @@ func (c CreateJob) apply(m *mutation) (Result, error) {
 	if err := checkShape(c.Pipeline); err != nil {
 		return Result{}, err
 	}
-	m.put(tableJobs, &jobRow{Continues: c.Continues, Job: api.Job{
+	tableJobs.put(m, &jobRow{Continues: c.Continues, Job: api.Job{
 		JobSpec: c.Spec, State: api.JobPending, Model: c.Model,
 		Owner: c.Owner, CreatedAt: c.At, TraceParent: c.TraceParent, Index: m.index,
 	}})
@@ -77,7 +77,7 @@ func (c CreateJob) apply(m *mutation) (Result, error) {
 			JobID: c.Spec.ID, StageSpec: specs[name], After: c.Pipeline.After(name),
 			State: api.StagePending, Index: m.index,
 		}}
-		m.put(tableStages, s)
+		tableStages.put(m, s)
 	}
 	return Result{Created: true}, m.promote(c.Spec.ID, c.At)
 }
@@ -169,9 +169,7 @@ func (c ResumeJob) apply(m *mutation) (Result, error) {
 			continue
 		}
 		resumed = true
-		if d := first[api.DeadLetter](m.txn, tableDead, "id", c.JobID, s.Name); d != nil {
-			m.remove(tableDead, d)
-		}
+		tableDead.removeAll(m, c.JobID, s.Name)
 		next := api.StageReady
 		if !m.predecessorsDone(s) {
 			next = api.StagePending
@@ -199,13 +197,13 @@ func (c ResumeJob) apply(m *mutation) (Result, error) {
 func (m *mutation) resumable(j *jobRow) error {
 	gone := ""
 	switch {
-	case j.DatasetID != "" && first[api.Dataset](m.txn, tableDatasets, "id", j.DatasetID) == nil:
+	case j.DatasetID != "" && tableDatasets.get(m, j.DatasetID) == nil:
 		gone = "dataset " + j.DatasetID
-	case j.Model != "" && j.Base == nil && first[api.Model](m.txn, tableModels, "id", j.Model) == nil:
+	case j.Model != "" && j.Base == nil && tableModels.get(m, j.Model) == nil:
 		gone = "model " + j.Model
 	}
 	for _, id := range j.Continues {
-		if first[jobRow](m.txn, tableJobs, "id", id) == nil {
+		if tableJobs.get(m, id) == nil {
 			gone = "job " + id
 		}
 	}
@@ -217,21 +215,21 @@ func (m *mutation) resumable(j *jobRow) error {
 
 func (c MarkPublished) apply(m *mutation) (Result, error) {
 	for _, ref := range c.Stages {
-		have := first[stageRow](m.txn, tableStages, "name", ref.JobID, ref.Stage)
+		have := stagesByName.get(m, ref.JobID, ref.Stage)
 		if have == nil || have.Fence != ref.Fence || have.State != api.StageSucceeded || have.Published {
 			continue
 		}
 		s := *have
 		s.Published, s.Index = true, m.index
-		m.put(tableStages, &s)
+		tableStages.put(m, &s)
 	}
 	return Result{}, nil
 }
 
 func (c TrimTransitions) apply(m *mutation) (Result, error) {
-	for _, t := range all[Transition](m.txn, tableTransitions, "id_prefix", c.JobID) {
+	for _, t := range tableTransitions.all(m, c.JobID) {
 		if t.Number <= c.Upto {
-			m.remove(tableTransitions, t)
+			tableTransitions.remove(m, t)
 		}
 	}
 	return Result{}, nil
@@ -239,7 +237,7 @@ func (c TrimTransitions) apply(m *mutation) (Result, error) {
 
 func (m *mutation) predecessorsDone(s *stageRow) bool {
 	for _, name := range s.After {
-		p := first[stageRow](m.txn, tableStages, "name", s.JobID, name)
+		p := stagesByName.get(m, s.JobID, name)
 		if p == nil || !p.State.Done() {
 			return false
 		}

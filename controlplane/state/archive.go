@@ -46,14 +46,14 @@ func (c ArchiveEvents) apply(m *mutation) (Result, error) {
 	}
 	j.Archives = append(j.Archives, c.Part)
 	j.Index = m.index
-	m.put(tableJobs, &j)
+	tableJobs.put(m, &j)
 	return Result{Created: true}, nil
 }
 
 // EventArchives returns the parts of a job's events that are in the object store, oldest
 // first. It returns none for an unknown job.
 func (v View) EventArchives(jobID string) []api.EventArchive {
-	if r := first[jobRow](v.begin(), tableJobs, "id", jobID); r != nil {
+	if r := tableJobs.get(v, jobID); r != nil {
 		return r.Archives
 	}
 	return nil
@@ -61,7 +61,7 @@ func (v View) EventArchives(jobID string) []api.EventArchive {
 
 // LastTransition returns the number of a job's newest transition, 0 for an unknown job.
 func (v View) LastTransition(jobID string) uint64 {
-	if r := first[jobRow](v.begin(), tableJobs, "id", jobID); r != nil {
+	if r := tableJobs.get(v, jobID); r != nil {
 		return r.LastTransition
 	}
 	return 0

@@ -174,13 +174,13 @@ func (m *mutation) audit(e api.AuditEvent) {
 	last := m.lastAudit()
 	row := api.AuditEntry{Seq: last.Seq + 1, Index: m.index, AuditEvent: e, Previous: last.Hash}
 	row.Hash = row.Sum()
-	m.put(tableAudit, &row)
+	tableAudit.put(m, &row)
 }
 
 // lastAudit returns the newest entry, which is never archived.
 func (m *mutation) lastAudit() api.AuditEntry {
-	if raw, err := m.txn.Last(tableAudit, "id"); err == nil && raw != nil {
-		return *raw.(*api.AuditEntry)
+	if e := first(tableAudit.backward(m)); e != nil {
+		return *e
 	}
 	return api.AuditEntry{}
 }
@@ -194,8 +194,8 @@ func (c RecordAudit) apply(m *mutation) (Result, error) {
 
 func (c ArchiveAudit) apply(m *mutation) (Result, error) {
 	next := uint64(1)
-	if raw, err := m.txn.Last(tableAuditParts, "id"); err == nil && raw != nil {
-		next = raw.(*AuditPart).Last + 1
+	if newest := first(tableAuditParts.backward(m)); newest != nil {
+		next = newest.Last + 1
 	}
 	if c.Part.First != next {
 		return Result{}, nil
@@ -203,31 +203,30 @@ func (c ArchiveAudit) apply(m *mutation) (Result, error) {
 	if newest := m.lastAudit().Seq; c.Part.Last < c.Part.First || c.Part.Last >= newest {
 		return Result{}, invalid("part", "has the entries %d to %d, but the newest is %d", c.Part.First, c.Part.Last, newest)
 	}
-	for _, e := range all[api.AuditEntry](m.txn, tableAudit, "id_prefix") {
+	for _, e := range tableAudit.all(m) {
 		if e.Seq > c.Part.Last {
 			break
 		}
-		m.remove(tableAudit, e)
+		tableAudit.remove(m, e)
 	}
-	m.put(tableAuditParts, &c.Part)
+	tableAuditParts.put(m, &c.Part)
 	return Result{Created: true}, nil
 }
 
 // AuditEntries returns how many entries are not archived.
 func (v View) AuditEntries() int {
 	txn := v.begin()
-	oldest, _ := txn.First(tableAudit, "id")
-	newest, _ := txn.Last(tableAudit, "id")
-	if oldest == nil || newest == nil {
+	oldest, newest := first(tableAudit.each(txn)), first(tableAudit.backward(txn))
+	if oldest == nil {
 		return 0
 	}
-	return int(newest.(*api.AuditEntry).Seq-oldest.(*api.AuditEntry).Seq) + 1
+	return int(newest.Seq-oldest.Seq) + 1
 }
 
 // AuditLog returns the entries that are not archived, oldest first, and the archived parts.
 func (v View) AuditLog() (entries []api.AuditEntry, parts []AuditPart) {
 	txn := v.begin()
-	return copies(all[api.AuditEntry](txn, tableAudit, "id_prefix")), copies(all[AuditPart](txn, tableAuditParts, "id_prefix"))
+	return tableAudit.list(txn), tableAuditParts.list(txn)
 }
 
 // keepAudit continues the audit log of a cluster whose state a backup replaces. If the cluster is new,
@@ -243,16 +242,14 @@ func (m *mutation) keepAudit(cluster View) {
 	}
 	if !known && last.Seq > 0 {
 		for _, e := range own {
-			if have := first[api.AuditEntry](m.txn, tableAudit, "id", e.Seq); have == nil || have.Hash != e.Hash {
+			if have := tableAudit.get(m, e.Seq); have == nil || have.Hash != e.Hash {
 				m.audit(e.AuditEvent)
 			}
 		}
 		return
 	}
-	for _, table := range []string{tableAudit, tableAuditParts} {
-		if _, err := m.txn.DeleteAll(table, "id"); err != nil {
-			m.setErr(err)
-		}
-		m.copyRows(cluster.begin(), table)
-	}
+	tableAudit.removeAll(m)
+	tableAudit.copyFrom(m, cluster)
+	tableAuditParts.removeAll(m)
+	tableAuditParts.copyFrom(m, cluster)
 }

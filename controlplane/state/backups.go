@@ -7,23 +7,16 @@ func (c SetBackupSchedule) apply(m *mutation) (Result, error) {
 		return Result{}, invalid("", "%v", err)
 	}
 	row := m.cluster()
-	next := Backups{Schedule: c.Schedule, ScheduleIndex: m.index}
-	if row.Backups != nil {
-		next.Last = row.Backups.Last
-	}
-	row.Backups = &next
-	m.put(tableCluster, &row)
+	row.Backups = &Backups{Schedule: c.Schedule, ScheduleIndex: m.index, Last: m.view().Backups().Last}
+	tableCluster.put(m, &row)
 	return Result{}, nil
 }
 
 func (c RecordBackup) apply(m *mutation) (Result, error) {
-	row := m.cluster()
-	next := Backups{Last: &c.Backup}
-	if row.Backups != nil {
-		next.Schedule, next.ScheduleIndex = row.Backups.Schedule, row.Backups.ScheduleIndex
-	}
+	row, next := m.cluster(), m.view().Backups()
+	next.Last = &c.Backup
 	row.Backups = &next
-	m.put(tableCluster, &row)
+	tableCluster.put(m, &row)
 	return Result{}, nil
 }
 
@@ -40,12 +33,12 @@ func (m *mutation) keepSettings(restored clusterRow) {
 	if restored.SignIn != nil && restored.SignIn.Provider != nil && (row.SignIn == nil || row.SignIn.Provider == nil) {
 		row.SignIn = row.SignIn.with(func(s *signIn) { s.Provider = restored.SignIn.Provider })
 	}
-	m.put(tableCluster, &row)
+	tableCluster.put(m, &row)
 }
 
 // Backups returns the schedule of the backups and the last one.
 func (v View) Backups() Backups {
-	if r := first[clusterRow](v.begin(), tableCluster, "id", clusterKey); r != nil && r.Backups != nil {
+	if r := v.cluster(); r.Backups != nil {
 		return *r.Backups
 	}
 	return Backups{}

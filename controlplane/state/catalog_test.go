@@ -45,7 +45,7 @@ func TestDatasetsAndModelsAreNotOverwritten(t *testing.T) {
 	}
 }
 
-func TestTokensAreFoundByTheirHash(t *testing.T) {
+func TestNoTwoTokensHaveTheSameSecret(t *testing.T) {
 	m := newMesh(t)
 	hash := bytes.Repeat([]byte{0, 7}, 16) // with zero bytes
 	m.must(state.CreateToken{Token: api.Token{ID: "t1", Role: api.RoleAdmin, Hash: hash}})
@@ -53,17 +53,11 @@ func TestTokensAreFoundByTheirHash(t *testing.T) {
 	m.refused(state.ErrConflict, "already has this secret", state.CreateToken{Token: api.Token{ID: "t2", Hash: hash}})
 	m.refused(state.ErrConflict, "already exists", state.CreateToken{Token: api.Token{ID: "t1", Hash: []byte{1}}})
 	m.refused(state.ErrInvalid, "hash", state.CreateToken{Token: api.Token{ID: "t3"}})
-	if tok, err := m.store.TokenByHash(hash); err != nil || tok.ID != "t1" {
-		t.Fatalf("%+v, %v", tok, err)
-	}
-	for _, wrong := range [][]byte{nil, {}, hash[:31], append(bytes.Clone(hash), 0)} {
-		if tok, err := m.store.TokenByHash(wrong); !errors.Is(err, state.ErrNotFound) {
-			t.Fatalf("the hash %x matches %+v", wrong, tok)
-		}
-	}
+	m.must(state.CreateToken{Token: api.Token{ID: "shorter", Hash: hash[:31]}})
+	m.must(state.CreateToken{Token: api.Token{ID: "longer", Hash: append(bytes.Clone(hash), 0)}})
 	m.must(state.RevokeToken{ID: "t1"})
 	m.refused(state.ErrNotFound, "t1", state.RevokeToken{ID: "t1"})
-	if _, err := m.store.TokenByHash(hash); !errors.Is(err, state.ErrNotFound) {
+	if _, err := m.store.Token("t1"); !errors.Is(err, state.ErrNotFound) {
 		t.Fatal("a revoked token is still valid")
 	}
 }

@@ -263,23 +263,42 @@ type SetMinVersion struct {
 
 // Kinds of commands, as recorded in the log.
 
-func (CreateJob) Kind() string        { return "create_job" }
-func (CancelJob) Kind() string        { return "cancel_job" }
-func (ResumeJob) Kind() string        { return "resume_job" }
-func (PlaceAttempts) Kind() string    { return "place_attempts" }
-func (ReportAttempts) Kind() string   { return "report_attempts" }
+func (CreateJob) Kind() string { return "create_job" }
+
+func (CancelJob) Kind() string { return "cancel_job" }
+
+func (ResumeJob) Kind() string { return "resume_job" }
+
+func (PlaceAttempts) Kind() string { return "place_attempts" }
+
+func (ReportAttempts) Kind() string { return "report_attempts" }
+
 func (RecordCheckpoint) Kind() string { return "record_checkpoint" }
-func (MarkUnknown) Kind() string      { return "mark_unknown" }
-func (MarkLost) Kind() string         { return "mark_lost" }
-func (Reconnected) Kind() string      { return "reconnected" }
-func (MarkPublished) Kind() string    { return "mark_published" }
-func (TrimTransitions) Kind() string  { return "trim_transitions" }
-func (UpsertNode) Kind() string       { return "upsert_node" }
-func (SetDrain) Kind() string         { return "set_drain" }
-func (CreateDataset) Kind() string    { return "create_dataset" }
-func (CreateModel) Kind() string      { return "create_model" }
-func (CreateToken) Kind() string      { return "create_token" }
-func (RevokeToken) Kind() string      { return "revoke_token" }
-func (UpsertServer) Kind() string     { return "upsert_server" }
-func (RemoveServer) Kind() string     { return "remove_server" }
-func (SetMinVersion) Kind() string    { return "set_min_version" }
+
+func (MarkUnknown) Kind() string { return "mark_unknown" }
+
+func (MarkLost) Kind() string { return "mark_lost" }
+
+func (Reconnected) Kind() string { return "reconnected" }
+
+func (MarkPublished) Kind() string { return "mark_published" }
+
+func (TrimTransitions) Kind() string { return "trim_transitions" }
+
+func (UpsertNode) Kind() string { return "upsert_node" }
+
+func (SetDrain) Kind() string { return "set_drain" }
+
+func (CreateDataset) Kind() string { return "create_dataset" }
+
+func (CreateModel) Kind() string { return "create_model" }
+
+func (CreateToken) Kind() string { return "create_token" }
+
+func (RevokeToken) Kind() string { return "revoke_token" }
+
+func (UpsertServer) Kind() string { return "upsert_server" }
+
+func (RemoveServer) Kind() string { return "remove_server" }
+
+func (SetMinVersion) Kind() string { return "set_min_version" }

@@ -90,12 +90,20 @@ type RemoveNode struct {
 	At     time.Time `json:"at,omitzero"`
 }
 
-func (SetKeyring) Kind() string         { return "set_keyring" }
+func (SetKeyring) Kind() string { return "set_keyring" }
+
 func (SetClusterSettings) Kind() string { return "set_cluster_settings" }
-func (SetStores) Kind() string          { return "set_stores" }
-func (SetBackupSchedule) Kind() string  { return "set_backup_schedule" }
-func (RecordBackup) Kind() string       { return "record_backup" }
-func (UseToken) Kind() string           { return "use_token" }
-func (EnrolNode) Kind() string          { return "enrol_node" }
-func (ApproveNode) Kind() string        { return "approve_node" }
-func (RemoveNode) Kind() string         { return "remove_node" }
+
+func (SetStores) Kind() string { return "set_stores" }
+
+func (SetBackupSchedule) Kind() string { return "set_backup_schedule" }
+
+func (RecordBackup) Kind() string { return "record_backup" }
+
+func (UseToken) Kind() string { return "use_token" }
+
+func (EnrolNode) Kind() string { return "enrol_node" }
+
+func (ApproveNode) Kind() string { return "approve_node" }
+
+func (RemoveNode) Kind() string { return "remove_node" }

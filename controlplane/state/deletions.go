@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hashicorp/go-memdb"
-
 	"github.com/tunemesh/tunemesh/api"
 )
 
@@ -92,12 +90,17 @@ type ForgetDeletions struct {
 
 // Kinds of commands, as recorded in the log.
 
-func (DeleteJob) Kind() string         { return "delete_job" }
-func (DeleteDataset) Kind() string     { return "delete_dataset" }
-func (DeleteModel) Kind() string       { return "delete_model" }
+func (DeleteJob) Kind() string { return "delete_job" }
+
+func (DeleteDataset) Kind() string { return "delete_dataset" }
+
+func (DeleteModel) Kind() string { return "delete_model" }
+
 func (DeleteCheckpoints) Kind() string { return "delete_checkpoints" }
-func (FinishDeletion) Kind() string    { return "finish_deletion" }
-func (ForgetDeletions) Kind() string   { return "forget_deletions" }
+
+func (FinishDeletion) Kind() string { return "finish_deletion" }
+
+func (ForgetDeletions) Kind() string { return "forget_deletions" }
 
 func (c DeleteJob) apply(m *mutation) (Result, error) {
 	if m.deletion(api.DeletionJob, c.JobID) != nil {
@@ -120,7 +123,7 @@ func (c DeleteJob) apply(m *mutation) (Result, error) {
 }
 
 func (c DeleteDataset) apply(m *mutation) (Result, error) {
-	d := first[api.Dataset](m.txn, tableDatasets, "id", c.ID)
+	d := tableDatasets.get(m, c.ID)
 	if d == nil {
 		if m.deletion(api.DeletionDataset, c.ID) != nil {
 			return Result{}, nil
@@ -132,14 +135,14 @@ func (c DeleteDataset) apply(m *mutation) (Result, error) {
 		return Result{}, err
 	}
 	m.removeJobs(with, c.By, c.At)
-	m.remove(tableDatasets, d)
+	tableDatasets.remove(m, d)
 	m.deleted(api.DeletionDataset, d.ID, d.Workspace, c.By, c.At, []api.Artifact{{Bucket: api.BucketDatasets, Key: d.Key, Size: d.Size}})
 	m.noteJobs(api.DeletionDataset, d.ID, with)
 	return Result{Created: true}, nil
 }
 
 func (c DeleteModel) apply(m *mutation) (Result, error) {
-	mod := first[api.Model](m.txn, tableModels, "id", c.Name)
+	mod := tableModels.get(m, c.Name)
 	if mod == nil {
 		if m.deletion(api.DeletionModel, c.Name) != nil {
 			return Result{}, nil
@@ -154,7 +157,7 @@ func (c DeleteModel) apply(m *mutation) (Result, error) {
 		return Result{}, err
 	}
 	m.removeJobs(with, c.By, c.At)
-	m.remove(tableModels, mod)
+	tableModels.remove(m, mod)
 	m.deleted(api.DeletionModel, mod.Name, mod.Workspace, c.By, c.At, m.unneeded(mod.Files))
 	m.noteJobs(api.DeletionModel, mod.Name, with)
 	return Result{Created: true}, nil
@@ -184,7 +187,7 @@ func (c DeleteCheckpoints) apply(m *mutation) (Result, error) {
 		if len(kept) < len(s.Checkpoints) {
 			next := *s
 			next.Checkpoints, next.Index = kept, m.index
-			m.put(tableStages, &next)
+			tableStages.put(m, &next)
 		}
 	}
 	if len(files) == 0 {
@@ -205,21 +208,21 @@ func (c FinishDeletion) apply(m *mutation) (Result, error) {
 		d.Bytes += f.Size
 	}
 	d.Pending, d.Remove, d.Index = false, nil, m.index
-	m.put(tableDeletions, &d)
+	tableDeletions.put(m, &d)
 	return Result{Created: true}, nil
 }
 
 func (c ForgetDeletions) apply(m *mutation) (Result, error) {
 	for _, ref := range c.Deletions {
 		if d := m.deletion(ref.Kind, ref.ID); d != nil && d.Index == ref.Index && !d.Pending {
-			m.remove(tableDeletions, d)
+			tableDeletions.remove(m, d)
 		}
 	}
 	return Result{}, nil
 }
 
 func (m *mutation) deletion(kind api.DeletionKind, id string) *Deletion {
-	return first[Deletion](m.txn, tableDeletions, "id", string(kind), id)
+	return tableDeletions.get(m, string(kind), id)
 }
 
 // deleted records a deletion. It adds to one of the same thing that is still pending.
@@ -231,7 +234,7 @@ func (m *mutation) deleted(kind api.DeletionKind, id, workspace, by string, at t
 	for _, f := range files {
 		d.Remove = append(d.Remove, api.Artifact{Bucket: f.Bucket, Key: f.Key, Size: f.Size})
 	}
-	m.put(tableDeletions, &d)
+	tableDeletions.put(m, &d)
 }
 
 // noteJobs adds to a deletion which jobs were deleted with it.
@@ -240,27 +243,21 @@ func (m *mutation) noteJobs(kind api.DeletionKind, id string, jobs []*jobRow) {
 	for _, j := range jobs {
 		d.Jobs = append(d.Jobs, j.ID)
 	}
-	m.put(tableDeletions, &d)
+	tableDeletions.put(m, &d)
 }
 
 // removeJobs removes everything that the state knows of these jobs.
 func (m *mutation) removeJobs(jobs []*jobRow, by string, at time.Time) {
 	for _, j := range jobs {
-		for _, s := range m.stages(j.ID) {
-			m.remove(tableStages, s)
-		}
-		attempts := all[attemptRow](m.txn, tableAttempts, "job", j.ID)
+		tableStages.removeAll(m, j.ID)
+		attempts := attemptsByJob.all(m, j.ID)
 		m.keepGPUTime(HomeOf(j.Workspace), attempts)
 		for _, a := range attempts {
-			m.remove(tableAttempts, a)
+			tableAttempts.remove(m, a)
 		}
-		for _, t := range all[Transition](m.txn, tableTransitions, "id_prefix", j.ID) {
-			m.remove(tableTransitions, t)
-		}
-		for _, d := range all[api.DeadLetter](m.txn, tableDead, "id_prefix", j.ID) {
-			m.remove(tableDead, d)
-		}
-		m.remove(tableJobs, j)
+		tableTransitions.removeAll(m, j.ID)
+		tableDead.removeAll(m, j.ID)
+		tableJobs.remove(m, j)
 	}
 	for _, j := range jobs {
 		m.deleted(api.DeletionJob, j.ID, j.Workspace, by, at, m.unneeded(j.Base))
@@ -277,7 +274,7 @@ func (m *mutation) unneeded(files []api.Artifact) []api.Artifact {
 	for _, f := range m.view().BaseFiles() {
 		needed[f.Key] = true
 	}
-	for _, d := range all[Deletion](m.txn, tableDeletions, "id_prefix") {
+	for _, d := range tableDeletions.all(m) {
 		for _, f := range d.Remove {
 			needed[f.Key] = true
 		}
@@ -285,12 +282,10 @@ func (m *mutation) unneeded(files []api.Artifact) []api.Artifact {
 	return slices.DeleteFunc(slices.Clone(files), func(f api.Artifact) bool { return needed[f.Key] })
 }
 
-func (m *mutation) view() View { return View{txn: func() *memdb.Txn { return m.txn }} }
-
 // dependents returns the jobs to delete together with something, or a conflict.
 func (m *mutation) dependents(kind api.DeletionKind, id string, c Dependents) ([]*jobRow, error) {
 	var with, blocking []*jobRow
-	for _, j := range dependentsOf(m.txn, kind, id) {
+	for _, j := range dependentsOf(m, kind, id) {
 		switch {
 		case !j.State.Terminal():
 			return nil, conflict("%s %q is used by job %s, which is %s: cancel it first", kind, id, j.ID, j.State)
@@ -328,8 +323,8 @@ func describeJobs(jobs []*jobRow) string {
 }
 
 // dependentsOf returns the jobs that use something, and the jobs that continue from these.
-func dependentsOf(txn rows, kind api.DeletionKind, id string) []*jobRow {
-	jobs := all[jobRow](txn, tableJobs, "id_prefix")
+func dependentsOf(txn source, kind api.DeletionKind, id string) []*jobRow {
+	jobs := tableJobs.all(txn)
 	var out []*jobRow
 	known := map[string]bool{}
 	add := func(uses func(*jobRow) bool) {
@@ -366,13 +361,11 @@ func (v View) Dependents(kind api.DeletionKind, id string) []api.Job {
 }
 
 // Deletions returns the recorded deletions by kind and id.
-func (v View) Deletions() []Deletion {
-	return copies(all[Deletion](v.begin(), tableDeletions, "id_prefix"))
-}
+func (v View) Deletions() []Deletion { return tableDeletions.list(v) }
 
 // Deletion returns the record of a deletion.
 func (v View) Deletion(kind api.DeletionKind, id string) (Deletion, error) {
-	d := first[Deletion](v.begin(), tableDeletions, "id", string(kind), id)
+	d := tableDeletions.get(v, string(kind), id)
 	if d == nil {
 		return Deletion{}, notFound("no %s %q was deleted", kind, id)
 	}
@@ -409,7 +402,7 @@ func (m *mutation) pendingOn(mod api.Model) error {
 	for _, f := range mod.Files {
 		keys[f.Key] = true
 	}
-	for _, d := range all[Deletion](m.txn, tableDeletions, "id_prefix") {
+	for _, d := range tableDeletions.all(m) {
 		if !d.Pending {
 			continue
 		}

@@ -1,12 +1,12 @@
 package state
 
 import (
-	"encoding/json"
+	"maps"
 
 	"github.com/tunemesh/tunemesh/api"
 )
 
-// Describe changes what people see of a job, dataset or model. Fields that are nil stay as they are.
+// Describe edits the name, labels or notes of a job, dataset or model. Fields that are nil stay as they are.
 type Describe struct {
 	Of     api.DeletionKind `json:"of"` // job, dataset or model
 	ID     string           `json:"id"`
@@ -41,11 +41,6 @@ func (j *jobRow) spec() api.JobSpec {
 }
 
 func (c Describe) apply(m *mutation) (Result, error) {
-	set := func(to *string, value *string) {
-		if value != nil {
-			*to = *value
-		}
-	}
 	switch c.Of {
 	case api.DeletionJob:
 		have, err := m.job(c.ID)
@@ -56,51 +51,41 @@ func (c Describe) apply(m *mutation) (Result, error) {
 		if j.Submitted == nil {
 			j.Submitted = &submitted{j.Name, j.Labels}
 		}
-		set(&j.Name, c.Name)
-		set(&j.Notes, c.Notes)
 		if len(c.Labels) > 0 {
-			if j.Labels, err = copyLabels(have.Labels); err != nil {
-				return Result{}, err
-			}
-			for _, l := range c.Labels {
-				if delete(j.Labels, l.Name); l.Value != nil {
-					j.Labels[l.Name] = *l.Value
-				}
+			j.Labels = map[string]string{}
+			maps.Copy(j.Labels, have.Labels)
+		}
+		for _, l := range c.Labels {
+			if delete(j.Labels, l.Name); l.Value != nil {
+				j.Labels[l.Name] = *l.Value
 			}
 		}
-		j.Index = m.index
-		m.put(tableJobs, &j)
+		j.Name, j.Notes, j.Index = valueOr(c.Name, j.Name), valueOr(c.Notes, j.Notes), m.index
+		tableJobs.put(m, &j)
 	case api.DeletionDataset:
-		have := first[api.Dataset](m.txn, tableDatasets, "id", c.ID)
-		if have == nil {
-			return Result{}, notFound("there is no dataset %q", c.ID)
+		d, err := tableDatasets.find(m, c.ID)
+		if err != nil {
+			return Result{}, err
 		}
-		d := *have
-		set(&d.Name, c.Name)
-		set(&d.Notes, c.Notes)
-		d.Index = m.index
-		m.put(tableDatasets, &d)
+		d.Name, d.Notes, d.Index = valueOr(c.Name, d.Name), valueOr(c.Notes, d.Notes), m.index
+		tableDatasets.put(m, &d)
 	case api.DeletionModel:
-		have := first[api.Model](m.txn, tableModels, "id", c.ID)
-		if have == nil {
-			return Result{}, notFound("there is no model %q", c.ID)
+		mod, err := tableModels.find(m, c.ID)
+		if err != nil {
+			return Result{}, err
 		}
-		n := *have
-		set(&n.Notes, c.Notes)
-		n.Index = m.index
-		m.put(tableModels, &n)
+		mod.Notes, mod.Index = valueOr(c.Notes, mod.Notes), m.index
+		tableModels.put(m, &mod)
 	default:
 		return Result{}, invalid("of", "is %q: want job, dataset or model", c.Of)
 	}
 	return Result{}, nil
 }
 
-// copyLabels copies a map without a loop over it, whose order would be random.
-func copyLabels(labels map[string]string) (map[string]string, error) {
-	data, err := json.Marshal(labels)
-	out := map[string]string{}
-	if err == nil && labels != nil {
-		err = json.Unmarshal(data, &out)
+// valueOr returns what an optional field of a command says, or the present value if it is nil.
+func valueOr[T any](field *T, present T) T {
+	if field == nil {
+		return present
 	}
-	return out, err
+	return *field
 }

@@ -64,6 +64,6 @@ func invalid(field, format string, args ...any) error {
 
 // isDomain reports whether an error is a domain error.
 func isDomain(err error) bool {
-	var e *Error
-	return errors.As(err, &e)
+	_, ok := errors.AsType[*Error](err)
+	return ok
 }

@@ -58,8 +58,7 @@ func (c ChangeGossipKey) apply(m *mutation) (Result, error) {
 	if len(c.Key) != gossipKeySize {
 		return Result{}, invalid("key", "is %d bytes long, want %d", len(c.Key), gossipKeySize)
 	}
-	row := m.cluster()
-	now := row.gossipKeys()
+	row, now := m.cluster(), m.view().GossipKeys()
 	if len(now.Primary) == 0 {
 		return Result{}, conflict("the cluster has no keyring yet")
 	}
@@ -93,22 +92,15 @@ func (c ChangeGossipKey) apply(m *mutation) (Result, error) {
 		return Result{}, invalid("step", "is %q, want add, use or remove", c.Step)
 	}
 	row.Gossip = &next
-	m.put(tableCluster, &row)
+	tableCluster.put(m, &row)
 	return Result{}, nil
-}
-
-// gossipKeys returns the current keys: the keyring's key until the first rotation.
-func (r *clusterRow) gossipKeys() GossipKeys {
-	if r.Gossip != nil {
-		return *r.Gossip
-	}
-	return GossipKeys{Primary: r.Keyring.GossipKey}
 }
 
 // GossipKeys returns the current gossip keys. There are none before there is a keyring.
 func (v View) GossipKeys() GossipKeys {
-	if r := first[clusterRow](v.begin(), tableCluster, "id", clusterKey); r != nil {
-		return r.gossipKeys()
+	r := v.cluster()
+	if r.Gossip == nil { // until the first rotation
+		return GossipKeys{Primary: r.Keyring.GossipKey}
 	}
-	return GossipKeys{}
+	return *r.Gossip
 }

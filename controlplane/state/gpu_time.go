@@ -42,11 +42,11 @@ func (m *mutation) keepGPUTime(workspace string, attempts []*attemptRow) {
 		}
 		for from, to := monthOf(a.PlacedAt); from.Before(*a.FinishedAt); from, to = monthOf(to) {
 			row := gpuRow{Workspace: workspace, Month: from.Format(monthFormat)}
-			if have := first[gpuRow](m.txn, tableGPUTime, "id", row.Workspace, row.Month); have != nil {
+			if have := tableGPUTime.get(m, row.Workspace, row.Month); have != nil {
 				row = *have
 			}
 			row.Seconds += int64(gpuTime(&a.Attempt, from, to).Round(time.Second) / time.Second)
-			m.put(tableGPUTime, &row)
+			tableGPUTime.put(m, &row)
 		}
 	}
 }
@@ -57,12 +57,12 @@ func (v View) GPUTime(now time.Time) time.Duration {
 	txn := v.begin()
 	from, _ := monthOf(now)
 	total := time.Duration(0)
-	for _, row := range all[gpuRow](txn, tableGPUTime, "id_prefix") {
+	for row := range tableGPUTime.each(txn) {
 		if row.Month == from.Format(monthFormat) {
 			total += time.Duration(row.Seconds) * time.Second
 		}
 	}
-	for _, a := range all[attemptRow](txn, tableAttempts, "id_prefix") {
+	for a := range tableAttempts.each(txn) {
 		if len(a.Devices.GPUs) > 0 {
 			total += gpuTime(&a.Attempt, from, now)
 		}
@@ -79,7 +79,7 @@ func (v View) RunningJobs() map[string]int {
 			return
 		}
 		known[id] = true
-		if j := first[jobRow](txn, tableJobs, "id", id); j != nil && j.State == api.JobRunning {
+		if j := tableJobs.get(txn, id); j != nil && j.State == api.JobRunning {
 			running[HomeOf(j.Workspace)]++
 		}
 	}

@@ -7,11 +7,9 @@ import (
 )
 
 // Memberships returns the workspaces of a user, by name.
-func (v View) Memberships(userID string) []api.Membership { return memberships(v.begin(), userID) }
-
-func memberships(txn rows, userID string) []api.Membership {
+func (v View) Memberships(userID string) []api.Membership {
 	var out []api.Membership
-	for _, w := range all[api.Workspace](txn, tableWorkspaces, "id_prefix") {
+	for w := range tableWorkspaces.each(v) {
 		for _, member := range w.Members {
 			if member.UserID == userID {
 				out = append(out, api.Membership{Workspace: w.Name, Role: member.Role})
@@ -29,7 +27,7 @@ func (m *mutation) setMemberships(userID string, list []api.Membership) error {
 			return err
 		}
 		w.Members, w.Index = withRole(w.Members, userID, change.Role), m.index
-		m.put(tableWorkspaces, &w)
+		tableWorkspaces.put(m, &w)
 	}
 	return nil
 }

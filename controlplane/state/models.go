@@ -11,7 +11,7 @@ func (c CreateModel) apply(m *mutation) (Result, error) {
 	if err := checkID("name", mod.Name); err != nil {
 		return Result{}, err
 	}
-	if have := first[api.Model](m.txn, tableModels, "id", mod.Name); have != nil {
+	if have := tableModels.get(m, mod.Name); have != nil {
 		if have.SHA256 == mod.SHA256 {
 			if c.Amend {
 				m.amend(*have, mod)
@@ -27,7 +27,7 @@ func (c CreateModel) apply(m *mutation) (Result, error) {
 		return Result{}, err
 	}
 	mod.Index = m.index
-	m.put(tableModels, &mod)
+	tableModels.put(m, &mod)
 	return Result{Created: true}, nil
 }
 
@@ -37,48 +37,40 @@ func (m *mutation) amend(have, with api.Model) {
 	n.Architecture, n.Parameters, n.License, n.Bundled, n.Source = with.Architecture, with.Parameters, with.License, with.Bundled, with.Source
 	if !sameJSON(n, have) {
 		n.Index = m.index
-		m.put(tableModels, &n)
+		tableModels.put(m, &n)
 	}
 }
 
 // keepBase stores the files of a replaced model in the jobs that may still need them.
 // These include failed and cancelled jobs, since they can be resumed.
 func (m *mutation) keepBase(old api.Model) {
-	for _, j := range all[jobRow](m.txn, tableJobs, "id_prefix") {
+	for _, j := range tableJobs.all(m) {
 		if j.Model == old.Name && j.State != api.JobSucceeded && j.Base == nil {
 			n := *j
 			n.Base = old.Files
-			m.put(tableJobs, &n)
+			tableJobs.put(m, &n)
 		}
 	}
 }
 
 // Models returns the base models by name.
-func (v View) Models() []api.Model {
-	return copies(all[api.Model](v.begin(), tableModels, "id_prefix"))
-}
+func (v View) Models() []api.Model { return tableModels.list(v) }
 
 // Model returns a base model.
-func (v View) Model(name string) (api.Model, error) {
-	r := first[api.Model](v.begin(), tableModels, "id", name)
-	if r == nil {
-		return api.Model{}, notFound("there is no model %q", name)
-	}
-	return *r, nil
-}
+func (v View) Model(name string) (api.Model, error) { return tableModels.find(v, name) }
 
 // Base returns the files of the base model that a job was submitted with, even if the
 // model has been replaced since. It returns none if the job has no model.
 func (v View) Base(jobID string) ([]api.Artifact, error) {
 	txn := v.begin()
-	r := first[jobRow](txn, tableJobs, "id", jobID)
+	r := tableJobs.get(txn, jobID)
 	if r == nil {
 		return nil, notFound("there is no job %q", jobID)
 	}
 	if r.Base != nil || r.Model == "" {
 		return r.Base, nil
 	}
-	m := first[api.Model](txn, tableModels, "id", r.Model)
+	m := tableModels.get(txn, r.Model)
 	if m == nil {
 		return nil, notFound("there is no model %q", r.Model)
 	}
@@ -90,7 +82,7 @@ func (v View) OwnFiles(name string) []api.Artifact {
 	txn := v.begin()
 	needed := map[string]bool{}
 	var own []api.Artifact
-	for _, m := range all[api.Model](txn, tableModels, "id_prefix") {
+	for m := range tableModels.each(txn) {
 		if m.Name == name {
 			own = m.Files
 			continue
@@ -99,7 +91,7 @@ func (v View) OwnFiles(name string) []api.Artifact {
 			needed[f.Key] = true
 		}
 	}
-	for _, j := range all[jobRow](txn, tableJobs, "id_prefix") {
+	for j := range tableJobs.each(txn) {
 		for _, f := range j.Base {
 			needed[f.Key] = true
 		}
@@ -112,10 +104,10 @@ func (v View) OwnFiles(name string) []api.Artifact {
 func (v View) BaseFiles() []api.Artifact {
 	txn := v.begin()
 	var out []api.Artifact
-	for _, m := range all[api.Model](txn, tableModels, "id_prefix") {
+	for m := range tableModels.each(txn) {
 		out = append(out, m.Files...)
 	}
-	for _, j := range all[jobRow](txn, tableJobs, "id_prefix") {
+	for j := range tableJobs.each(txn) {
 		if j.State != api.JobSucceeded {
 			out = append(out, j.Base...)
 		}

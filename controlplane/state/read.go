@@ -1,6 +1,7 @@
 package state
 
 import (
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -22,7 +23,7 @@ type View struct {
 
 // Index returns the Raft index of the newest entry in the state, or 0 if there is none.
 func (v View) Index() uint64 {
-	if m := first[metaRow](v.begin(), tableMeta, "id", metaIndex); m != nil {
+	if m := tableMeta.get(v, metaIndex); m != nil {
 		return m.Value
 	}
 	return 0
@@ -30,7 +31,7 @@ func (v View) Index() uint64 {
 
 // MinVersion returns the protocol version that all servers support, at least 1.
 func (v View) MinVersion() int {
-	if m := first[metaRow](v.begin(), tableMeta, "id", metaMinVersion); m != nil {
+	if m := tableMeta.get(v, metaMinVersion); m != nil {
 		return int(m.Value)
 	}
 	return 1
@@ -38,7 +39,7 @@ func (v View) MinVersion() int {
 
 // Job returns a job.
 func (v View) Job(id string) (api.Job, error) {
-	r := first[jobRow](v.begin(), tableJobs, "id", id)
+	r := tableJobs.get(v, id)
 	if r == nil {
 		return api.Job{}, v.noJob(id)
 	}
@@ -47,7 +48,7 @@ func (v View) Job(id string) (api.Job, error) {
 
 // noJob returns the error for a job that does not exist or no longer exists.
 func (v View) noJob(id string) error {
-	if d := first[Deletion](v.begin(), tableDeletions, "id", string(api.DeletionJob), id); d != nil {
+	if d := tableDeletions.get(v, string(api.DeletionJob), id); d != nil {
 		return notFound("job %q was deleted on %s", id, d.DeletedAt.UTC().Format("2006-01-02"))
 	}
 	return notFound("there is no job %q", id)
@@ -83,19 +84,17 @@ func (f JobFilter) matches(j api.Job) bool {
 
 // Jobs returns jobs, newest first. A limit of 0 means no limit.
 func (v View) Jobs(f JobFilter, limit int) ([]api.Job, error) {
-	txn := v.begin()
-	it, err := txn.GetReverse(tableJobs, "created")
+	newest := jobsByCreation.backward(v)
 	if f.BeforeID != "" {
-		it, err = txn.ReverseLowerBound(tableJobs, "created", f.BeforeAt, f.BeforeID)
-	}
-	if err != nil {
-		return nil, err
+		newest = jobsByCreation.downFrom(v, f.BeforeAt, f.BeforeID)
 	}
 	jobs := []api.Job{}
-	for raw := it.Next(); raw != nil && (limit <= 0 || len(jobs) < limit); raw = it.Next() {
-		j := raw.(*jobRow).Job
-		if f.matches(j) {
-			jobs = append(jobs, j)
+	for j := range newest {
+		if !f.matches(j.Job) {
+			continue
+		}
+		if jobs = append(jobs, j.Job); len(jobs) == limit {
+			break
 		}
 	}
 	return jobs, nil
@@ -103,26 +102,21 @@ func (v View) Jobs(f JobFilter, limit int) ([]api.Job, error) {
 
 // Serving returns the jobs that serve a model, or did, newest first.
 func (v View) Serving() []api.Job {
-	rows := all[jobRow](v.begin(), tableJobs, "serving_prefix")
-	jobs := make([]api.Job, len(rows))
-	for i, r := range rows {
-		jobs[len(rows)-1-i] = r.Job
-	}
-	return jobs
+	return collect(servingJobs.backward(v), func(r *jobRow) api.Job { return r.Job })
 }
 
 // Stages returns a job's stages in topological order.
 func (v View) Stages(jobID string) ([]api.Stage, error) {
 	txn := v.begin()
-	if first[jobRow](txn, tableJobs, "id", jobID) == nil {
+	if tableJobs.get(txn, jobID) == nil {
 		return nil, v.noJob(jobID)
 	}
-	return stagesOf(all[stageRow](txn, tableStages, "id_prefix", jobID)), nil
+	return stagesOf(tableStages.each(txn, jobID)), nil
 }
 
 // Stage returns one stage of a job.
 func (v View) Stage(jobID, name string) (api.Stage, error) {
-	r := first[stageRow](v.begin(), tableStages, "name", jobID, name)
+	r := stagesByName.get(v, jobID, name)
 	if r == nil {
 		return api.Stage{}, notFound("there is no stage %q in job %q", name, jobID)
 	}
@@ -132,34 +126,26 @@ func (v View) Stage(jobID, name string) (api.Stage, error) {
 // Interruptions returns how many attempts of a stage were interrupted since the job was submitted
 // or resumed.
 func (v View) Interruptions(jobID, stage string) int {
-	if r := first[stageRow](v.begin(), tableStages, "name", jobID, stage); r != nil {
+	if r := stagesByName.get(v, jobID, stage); r != nil {
 		return r.Interruptions
 	}
 	return 0
 }
 
 // ReadyStages returns the stages that wait for a placement, by job and position.
-func (v View) ReadyStages() []api.Stage {
-	return stagesOf(all[stageRow](v.begin(), tableStages, "ready", "ready"))
-}
+func (v View) ReadyStages() []api.Stage { return stagesOf(readyStages.each(v)) }
 
 // UnpublishedStages returns the succeeded stages whose artifacts have not been copied to their
 // well-known names yet.
-func (v View) UnpublishedStages() []api.Stage {
-	return stagesOf(all[stageRow](v.begin(), tableStages, "unpublished", "unpublished"))
-}
+func (v View) UnpublishedStages() []api.Stage { return stagesOf(unpublishedStages.each(v)) }
 
-func stagesOf(rows []*stageRow) []api.Stage {
-	stages := make([]api.Stage, len(rows))
-	for i, r := range rows {
-		stages[i] = r.Stage
-	}
-	return stages
+func stagesOf(rows iter.Seq[*stageRow]) []api.Stage {
+	return collect(rows, func(r *stageRow) api.Stage { return r.Stage })
 }
 
 // Attempt returns the attempt with this fence.
 func (v View) Attempt(fence uint64) (api.Attempt, error) {
-	r := first[attemptRow](v.begin(), tableAttempts, "id", fence)
+	r := tableAttempts.get(v, fence)
 	if r == nil {
 		return api.Attempt{}, notFound("there is no attempt with the fence %d", fence)
 	}
@@ -170,43 +156,32 @@ func (v View) Attempt(fence uint64) (api.Attempt, error) {
 // or it was cancelled and is still stopping.
 func (v View) MaySave(fence uint64) bool {
 	txn := v.begin()
-	a := first[attemptRow](txn, tableAttempts, "id", fence)
-	return a != nil && maySave(a, first[stageRow](txn, tableStages, "name", a.JobID, a.Stage))
+	a := tableAttempts.get(txn, fence)
+	return a != nil && maySave(a, stagesByName.get(txn, a.JobID, a.Stage))
 }
 
 // Attempts returns a job's attempts, oldest first.
-func (v View) Attempts(jobID string) []api.Attempt {
-	return attemptsOf(all[attemptRow](v.begin(), tableAttempts, "job", jobID))
-}
+func (v View) Attempts(jobID string) []api.Attempt { return attemptsOf(attemptsByJob.each(v, jobID)) }
 
 // AttemptsOnNode returns a node's desired set: its live attempts, oldest first.
 func (v View) AttemptsOnNode(nodeID string) []api.Attempt {
-	return attemptsOf(all[attemptRow](v.begin(), tableAttempts, "live", nodeID))
+	return attemptsOf(liveAttempts.each(v, nodeID))
 }
 
 // Desired returns a node's desired set and the index of its last change. An agent sends this index
 // when it polls for changes.
 func (v View) Desired(nodeID string) ([]api.Attempt, uint64) {
 	txn := v.begin()
-	attempts := attemptsOf(all[attemptRow](txn, tableAttempts, "live", nodeID))
-	if d := first[desiredRow](txn, tableDesired, "id", nodeID); d != nil {
+	attempts := attemptsOf(liveAttempts.each(txn, nodeID))
+	if d := tableDesired.get(txn, nodeID); d != nil {
 		return attempts, d.Index
 	}
 	return attempts, 0
 }
 
-func attemptsOf(rows []*attemptRow) []api.Attempt {
-	attempts := make([]api.Attempt, len(rows))
-	for i, r := range rows {
-		attempts[i] = r.Attempt
-	}
-	slices.SortFunc(attempts, func(a, b api.Attempt) int {
-		if a.Fence < b.Fence {
-			return -1
-		}
-		return 1
-	})
-	return attempts
+// attemptsOf keeps the order of the rows. Within one key of an index, that is by fence.
+func attemptsOf(rows iter.Seq[*attemptRow]) []api.Attempt {
+	return collect(rows, func(r *attemptRow) api.Attempt { return r.Attempt })
 }
 
 // Usage is what the live attempts on a node reserve.
@@ -229,12 +204,7 @@ type GPUPart struct {
 // Usages returns what live attempts reserve, by node id. Nodes without live attempts are left out.
 func (v View) Usages() []Usage {
 	var out []Usage
-	it, err := v.begin().Get(tableAttempts, "live_prefix")
-	if err != nil {
-		return nil
-	}
-	for raw := it.Next(); raw != nil; raw = it.Next() {
-		a := raw.(*attemptRow)
+	for a := range liveAttempts.each(v) {
 		if len(out) == 0 || out[len(out)-1].NodeID != a.NodeID {
 			out = append(out, Usage{NodeID: a.NodeID})
 		}
@@ -278,90 +248,45 @@ func (u *Usage) sharedBytes(gpu int) int64 {
 }
 
 // Nodes returns the nodes by id.
-func (v View) Nodes() []api.Node {
-	return copies(all[api.Node](v.begin(), tableNodes, "id_prefix"))
-}
+func (v View) Nodes() []api.Node { return tableNodes.list(v) }
 
 // Node returns a node.
-func (v View) Node(id string) (api.Node, error) {
-	r := first[api.Node](v.begin(), tableNodes, "id", id)
-	if r == nil {
-		return api.Node{}, notFound("there is no node %q", id)
-	}
-	return *r, nil
-}
+func (v View) Node(id string) (api.Node, error) { return tableNodes.find(v, id) }
 
 // Datasets returns the datasets, newest first.
 func (v View) Datasets() []api.Dataset {
-	list := copies(all[api.Dataset](v.begin(), tableDatasets, "id_prefix"))
+	list := tableDatasets.list(v)
 	slices.SortStableFunc(list, func(a, b api.Dataset) int { return b.CreatedAt.Compare(a.CreatedAt) })
 	return list
 }
 
 // Dataset returns a dataset.
-func (v View) Dataset(id string) (api.Dataset, error) {
-	r := first[api.Dataset](v.begin(), tableDatasets, "id", id)
-	if r == nil {
-		return api.Dataset{}, notFound("there is no dataset %q", id)
-	}
-	return *r, nil
-}
+func (v View) Dataset(id string) (api.Dataset, error) { return tableDatasets.find(v, id) }
 
 // Tokens returns the tokens by id.
-func (v View) Tokens() []api.Token {
-	return copies(all[api.Token](v.begin(), tableTokens, "id_prefix"))
-}
+func (v View) Tokens() []api.Token { return tableTokens.list(v) }
 
 // Token returns a token.
-func (v View) Token(id string) (api.Token, error) {
-	r := first[api.Token](v.begin(), tableTokens, "id", id)
-	if r == nil {
-		return api.Token{}, notFound("there is no token %q", id)
-	}
-	return *r, nil
-}
-
-// TokenByHash returns the token whose secret has this SHA-256.
-func (v View) TokenByHash(hash []byte) (api.Token, error) {
-	r := first[api.Token](v.begin(), tableTokens, "hash", string(hash))
-	if r == nil || len(hash) == 0 {
-		return api.Token{}, notFound("there is no such token")
-	}
-	return *r, nil
-}
+func (v View) Token(id string) (api.Token, error) { return tableTokens.find(v, id) }
 
 // DeadLetters returns a job's dead letters by stage name, or those of all jobs if jobID is empty.
 func (v View) DeadLetters(jobID string) []api.DeadLetter {
-	var args []any
-	if jobID != "" {
-		args = []any{jobID}
+	if jobID == "" {
+		return tableDead.list(v)
 	}
-	return copies(all[api.DeadLetter](v.begin(), tableDead, "id_prefix", args...))
+	return tableDead.list(v, jobID)
 }
 
 // Servers returns the control plane's servers by id.
-func (v View) Servers() []Server {
-	return copies(all[Server](v.begin(), tableServers, "id_prefix"))
-}
+func (v View) Servers() []Server { return tableServers.list(v) }
 
 // Server returns a server.
-func (v View) Server(id string) (Server, error) {
-	r := first[Server](v.begin(), tableServers, "id", id)
-	if r == nil {
-		return Server{}, notFound("there is no server %q", id)
-	}
-	return *r, nil
-}
+func (v View) Server(id string) (Server, error) { return tableServers.find(v, id) }
 
 // Transitions returns a job's transitions with numbers above after.
 func (v View) Transitions(jobID string, after uint64) []Transition {
-	it, err := v.begin().LowerBound(tableTransitions, "id", jobID, after+1)
-	if err != nil {
-		return nil
-	}
 	var out []Transition
-	for raw := it.Next(); raw != nil; raw = it.Next() {
-		t := raw.(*Transition)
+	for t := range tableTransitions.upFrom(v, jobID, after+1) {
 		if t.JobID != jobID {
 			break
 		}
@@ -382,29 +307,11 @@ type Backlog struct {
 func (v View) TransitionBacklogs() []Backlog {
 	txn := v.begin()
 	var out []Backlog
-	start := ""
-	for {
-		it, err := txn.LowerBound(tableTransitions, "id", start)
-		if err != nil {
-			return out
+	// The key JOB\x01 follows all keys of a job, which start with its id and a zero byte.
+	for t := first(tableTransitions.each(txn)); t != nil; t = first(tableTransitions.upFrom(txn, t.JobID+"\x01")) {
+		if j := tableJobs.get(txn, t.JobID); j != nil {
+			out = append(out, j.backlog())
 		}
-		raw := it.Next()
-		if raw == nil {
-			return out
-		}
-		id := raw.(*Transition).JobID
-		if j := first[jobRow](txn, tableJobs, "id", id); j != nil {
-			out = append(out, Backlog{JobID: id, Last: j.LastTransition, Terminal: j.State.Terminal()})
-		}
-		// This key follows all keys that start with id and a zero byte.
-		start = id + "\x01"
-	}
-}
-
-func copies[R any](rows []*R) []R {
-	out := make([]R, len(rows))
-	for i, r := range rows {
-		out[i] = *r
 	}
 	return out
 }

@@ -1,8 +1,6 @@
 package state
 
 import (
-	"encoding/binary"
-	"fmt"
 	"strings"
 	"time"
 
@@ -11,30 +9,73 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 )
 
-// Names of the tables, in the database and in snapshots.
-const (
-	tableJobs        = "jobs"
-	tableStages      = "stages"
-	tableAttempts    = "attempts"
-	tableTransitions = "transitions"
-	tableDesired     = "desired"
-	tableDatasets    = "datasets"
-	tableModels      = "models"
-	tableNodes       = "nodes"
-	tableTokens      = "tokens"
-	tableRevoked     = "revoked"
-	tableUsers       = "users"
-	tableWorkspaces  = "workspaces"
-	tableGPUTime     = "gpu_time"
-	tableDead        = "dead_letters"
-	tableServers     = "servers"
-	tableMeta        = "meta"
-	tableCluster     = "cluster"
-	tableDeletions   = "deletions"
-	tableAudit       = "audit"
-	tableAuditParts  = "audit_parts"
-	tableRestores    = "restores" // not in snapshots
+// The tables and their indexes. The names of the tables are also those in snapshots.
+var (
+	tableJobs      = newTable("jobs", func(r *jobRow) key { return key{r.ID} })
+	jobsByCreation = tableJobs.by("created", func(r *jobRow) (key, bool) { return key{r.CreatedAt, r.ID}, true })
+	jobsByChange   = tableJobs.by("changed", func(r *jobRow) (key, bool) { return key{r.Index}, true })
+	servingJobs    = tableJobs.by("serving", func(r *jobRow) (key, bool) { return key{r.CreatedAt, r.ID}, r.Serves() })
+
+	tableStages       = newTable("stages", func(r *stageRow) key { return key{r.JobID, uint64(r.Pos)} })
+	stagesByName      = tableStages.by("name", func(r *stageRow) (key, bool) { return key{r.JobID, r.Name}, true })
+	readyStages       = tableStages.by("ready", func(r *stageRow) (key, bool) { return key{""}, r.State == api.StageReady })
+	unpublishedStages = tableStages.by("unpublished", func(r *stageRow) (key, bool) {
+		return key{""}, r.State == api.StageSucceeded && !r.Published
+	})
+
+	tableAttempts = newTable("attempts", func(r *attemptRow) key { return key{r.Fence} })
+	attemptsByJob = tableAttempts.by("job", func(r *attemptRow) (key, bool) { return key{r.JobID}, true })
+	liveAttempts  = tableAttempts.by("live", func(r *attemptRow) (key, bool) { return key{r.NodeID}, !r.State.Terminal() })
+
+	tableTokens    = newTable("tokens", func(r *api.Token) key { return key{r.ID} })
+	tokensByNode   = tableTokens.by("node", func(r *api.Token) (key, bool) { return key{r.NodeID}, r.NodeID != "" })
+	tokensByParent = tableTokens.by("parent", func(r *api.Token) (key, bool) { return key{r.Parent}, r.Parent != "" })
+	tokensByUser   = tableTokens.by("user", func(r *api.Token) (key, bool) { return key{r.UserID}, r.UserID != "" })
+	tokensByHash   = tableTokens.by("hash", func(r *api.Token) (key, bool) { return key{string(r.Hash)}, len(r.Hash) > 0 })
+
+	tableUsers      = newTable("users", func(r *userRow) key { return key{r.ID} })
+	usersByEmail    = tableUsers.by("email", func(r *userRow) (key, bool) { return key{strings.ToLower(r.Email)}, r.Email != "" })
+	usersByIdentity = tableUsers.by("identity", func(r *userRow) (key, bool) {
+		if r.Identity == nil {
+			return nil, false
+		}
+		return key{r.Identity.Issuer, r.Identity.Subject}, true
+	})
+
+	tableTransitions = newTable("transitions", func(r *Transition) key { return key{r.JobID, r.Number} })
+	tableDesired     = newTable("desired", func(r *desiredRow) key { return key{r.NodeID} })
+	tableDatasets    = newTable("datasets", func(r *api.Dataset) key { return key{r.ID} })
+	tableModels      = newTable("models", func(r *api.Model) key { return key{r.Name} })
+	tableNodes       = newTable("nodes", func(r *api.Node) key { return key{r.ID} })
+	tableWorkspaces  = newTable("workspaces", func(r *api.Workspace) key { return key{r.Name} })
+	tableGPUTime     = newTable("gpu_time", func(r *gpuRow) key { return key{r.Workspace, r.Month} })
+	tableRevoked     = newTable("revoked", func(r *revokedRow) key { return key{r.ID} })
+	tableDead        = newTable("dead_letters", func(r *api.DeadLetter) key { return key{r.JobID, r.Stage} })
+	tableServers     = newTable("servers", func(r *Server) key { return key{r.ID} })
+	tableDeletions   = newTable("deletions", func(r *Deletion) key { return key{string(r.Kind), r.ID} })
+	tableCluster     = newTable("cluster", func(r *clusterRow) key { return key{r.Key} })
+	tableAudit       = newTable("audit", func(r *api.AuditEntry) key { return key{r.Seq} })
+	tableAuditParts  = newTable("audit_parts", func(r *AuditPart) key { return key{r.First} })
+	tableMeta        = newTable("meta", func(r *metaRow) key { return key{r.Key} })
+	// tableRestores counts the restores on this server. It is not replicated.
+	tableRestores = newTable("restores", func(r *metaRow) key { return key{r.Key} })
 )
+
+// replicated lists the tables in the order of a snapshot. A new table belongs here, and in rows.show
+// if anybody but an admin of the mesh may see it.
+var replicated = []anyTable{
+	tableMeta, tableCluster, tableServers, tableTokens, tableUsers, tableWorkspaces, tableGPUTime, tableRevoked,
+	tableDatasets, tableModels, tableNodes, tableDesired, tableJobs, tableStages, tableAttempts, tableTransitions,
+	tableDead, tableDeletions, tableAuditParts, tableAudit,
+}
+
+func schema() *memdb.DBSchema {
+	s := &memdb.DBSchema{Tables: map[string]*memdb.TableSchema{tableRestores.table: tableRestores.schema()}}
+	for _, t := range replicated {
+		s.Tables[t.schema().Name] = t.schema()
+	}
+	return s
+}
 
 // Rows. They are stored as pointers and never changed afterwards.
 type (
@@ -107,10 +148,11 @@ type (
 	}
 )
 
-// Keys of the meta table.
+// Keys of tableMeta and tableRestores.
 const (
 	metaIndex      = "index"
 	metaMinVersion = "min_version"
+	metaRestores   = "restores"
 )
 
 // Transition is a state change of a stage, or of the job if Stage is empty. Numbers
@@ -128,119 +170,4 @@ type Transition struct {
 	Code    string    `json:"code,omitempty"`
 	At      time.Time `json:"at"`
 	Index   uint64    `json:"index"`
-}
-
-// key is an index over rows of type R. parts returns the values of the key: strings,
-// uint64s or times; with ok false the row is not indexed. Strings are terminated by a
-// zero byte and numbers are big-endian, so keys sort like their parts, and a prefix of
-// the parts is a prefix of the key.
-type key[R any] struct {
-	parts func(r *R) (parts []any, ok bool)
-}
-
-func (k key[R]) FromObject(raw any) (bool, []byte, error) {
-	r, ok := raw.(*R)
-	if !ok {
-		return false, nil, fmt.Errorf("state: row is a %T", raw)
-	}
-	parts, ok := k.parts(r)
-	if !ok {
-		return false, nil, nil
-	}
-	b, err := encodeKey(parts)
-	return err == nil, b, err
-}
-
-func (k key[R]) FromArgs(args ...any) ([]byte, error)       { return encodeKey(args) }
-func (k key[R]) PrefixFromArgs(args ...any) ([]byte, error) { return encodeKey(args) }
-
-func encodeKey(parts []any) ([]byte, error) {
-	var b []byte
-	for _, p := range parts {
-		switch v := p.(type) {
-		case string:
-			b = append(append(b, v...), 0)
-		case uint64:
-			b = binary.BigEndian.AppendUint64(b, v)
-		case time.Time:
-			// The sign bit is flipped so that times before 1970 sort first.
-			b = binary.BigEndian.AppendUint64(b, uint64(v.UnixNano())^(1<<63))
-		default:
-			return nil, fmt.Errorf("state: %T cannot be part of a key", p)
-		}
-	}
-	return b, nil
-}
-
-func unique[R any](parts func(r *R) []any) *memdb.IndexSchema {
-	return &memdb.IndexSchema{Name: "id", Unique: true, Indexer: key[R]{func(r *R) ([]any, bool) { return parts(r), true }}}
-}
-
-func partial[R any](name string, parts func(r *R) ([]any, bool)) *memdb.IndexSchema {
-	return &memdb.IndexSchema{Name: name, AllowMissing: true, Indexer: key[R]{parts}}
-}
-
-func table(name string, indexes ...*memdb.IndexSchema) *memdb.TableSchema {
-	t := &memdb.TableSchema{Name: name, Indexes: map[string]*memdb.IndexSchema{}}
-	for _, i := range indexes {
-		t.Indexes[i.Name] = i
-	}
-	return t
-}
-
-func schema() *memdb.DBSchema {
-	s := &memdb.DBSchema{Tables: map[string]*memdb.TableSchema{}}
-	for _, t := range []*memdb.TableSchema{
-		table(tableJobs,
-			unique(func(r *jobRow) []any { return []any{r.ID} }),
-			partial("created", func(r *jobRow) ([]any, bool) { return []any{r.CreatedAt, r.ID}, true }),
-			partial("changed", func(r *jobRow) ([]any, bool) { return []any{r.Index}, true }),
-			partial("serving", func(r *jobRow) ([]any, bool) { return []any{r.CreatedAt, r.ID}, r.Serves() })),
-		table(tableStages,
-			unique(func(r *stageRow) []any { return []any{r.JobID, uint64(r.Pos)} }),
-			partial("name", func(r *stageRow) ([]any, bool) { return []any{r.JobID, r.Name}, true }),
-			partial("ready", func(r *stageRow) ([]any, bool) { return []any{"ready"}, r.State == api.StageReady }),
-			partial("unpublished", func(r *stageRow) ([]any, bool) {
-				return []any{"unpublished"}, r.State == api.StageSucceeded && !r.Published
-			})),
-		table(tableAttempts,
-			unique(func(r *attemptRow) []any { return []any{r.Fence} }),
-			partial("job", func(r *attemptRow) ([]any, bool) { return []any{r.JobID}, true }),
-			partial("live", func(r *attemptRow) ([]any, bool) { return []any{r.NodeID}, !r.State.Terminal() })),
-		table(tableTransitions,
-			unique(func(r *Transition) []any { return []any{r.JobID, r.Number} })),
-		table(tableDesired, unique(func(r *desiredRow) []any { return []any{r.NodeID} })),
-		table(tableDatasets, unique(func(r *api.Dataset) []any { return []any{r.ID} })),
-		table(tableModels, unique(func(r *api.Model) []any { return []any{r.Name} })),
-		table(tableNodes, unique(func(r *api.Node) []any { return []any{r.ID} })),
-		table(tableTokens,
-			unique(func(r *api.Token) []any { return []any{r.ID} }),
-			partial("node", func(r *api.Token) ([]any, bool) { return []any{r.NodeID}, r.NodeID != "" }),
-			partial("parent", func(r *api.Token) ([]any, bool) { return []any{r.Parent}, r.Parent != "" }),
-			partial("user", func(r *api.Token) ([]any, bool) { return []any{r.UserID}, r.UserID != "" }),
-			partial("hash", func(r *api.Token) ([]any, bool) { return []any{string(r.Hash)}, len(r.Hash) > 0 })),
-		table(tableUsers,
-			unique(func(r *userRow) []any { return []any{r.ID} }),
-			partial("email", func(r *userRow) ([]any, bool) { return []any{strings.ToLower(r.Email)}, r.Email != "" }),
-			partial("identity", func(r *userRow) ([]any, bool) {
-				if r.Identity == nil {
-					return nil, false
-				}
-				return []any{r.Identity.Issuer, r.Identity.Subject}, true
-			})),
-		table(tableWorkspaces, unique(func(r *api.Workspace) []any { return []any{r.Name} })),
-		table(tableGPUTime, unique(func(r *gpuRow) []any { return []any{r.Workspace, r.Month} })),
-		table(tableRevoked, unique(func(r *revokedRow) []any { return []any{r.ID} })),
-		table(tableDead, unique(func(r *api.DeadLetter) []any { return []any{r.JobID, r.Stage} })),
-		table(tableServers, unique(func(r *Server) []any { return []any{r.ID} })),
-		table(tableDeletions, unique(func(r *Deletion) []any { return []any{string(r.Kind), r.ID} })),
-		table(tableCluster, unique(func(r *clusterRow) []any { return []any{r.Key} })),
-		table(tableAudit, unique(func(r *api.AuditEntry) []any { return []any{r.Seq} })),
-		table(tableAuditParts, unique(func(r *AuditPart) []any { return []any{r.First} })),
-		table(tableRestores, unique(func(r *metaRow) []any { return []any{r.Key} })),
-		table(tableMeta, unique(func(r *metaRow) []any { return []any{r.Key} })),
-	} {
-		s.Tables[t.Name] = t
-	}
-	return s
 }

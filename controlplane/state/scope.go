@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -9,15 +10,19 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 )
 
-// rows reads tables. *memdb.Txn has all rows, a scope only those of some workspaces.
-type rows interface {
-	First(table, index string, args ...any) (any, error)
-	Get(table, index string, args ...any) (memdb.ResultIterator, error)
-	GetReverse(table, index string, args ...any) (memdb.ResultIterator, error)
-	Last(table, index string, args ...any) (any, error)
-	LowerBound(table, index string, args ...any) (memdb.ResultIterator, error)
-	ReverseLowerBound(table, index string, args ...any) (memdb.ResultIterator, error)
+// rows are the rows of a transaction that belong to some workspaces, or all if only is nil.
+type rows struct {
+	txn  *memdb.Txn
+	only map[string]bool
 }
+
+// source is what tables are read from: a View, a mutation, or rows. A function that reads several
+// times calls begin once, so that all reads see the same state.
+type source interface{ begin() rows }
+
+func (s rows) begin() rows { return s }
+
+func (s rows) whole() rows { return rows{txn: s.txn} }
 
 // In returns a view that has only what belongs to these workspaces, and what everybody may see. All
 // methods of the view read through it, so what belongs to others does not exist for them.
@@ -33,7 +38,7 @@ func (v View) In(workspaces ...string) View {
 
 // OfJob returns a view of the workspace that a job belongs to. It is empty if there is no such job.
 func (v View) OfJob(id string) View {
-	j := first[jobRow](v.begin(), tableJobs, "id", id)
+	j := tableJobs.get(v, id)
 	if j == nil {
 		return v.In()
 	}
@@ -58,21 +63,11 @@ func (v View) frozen() View {
 	return v
 }
 
-func (v View) begin() rows {
-	if v.only == nil {
-		return v.txn()
-	}
-	return scope{v.txn(), v.only}
-}
+func (v View) begin() rows { return rows{v.txn(), v.only} }
 
 // HomeOf returns the workspace of a job or dataset from the name that it is stored with. Those of the
 // default workspace have none, because most were created before there were workspaces.
-func HomeOf(stored string) string {
-	if stored == "" {
-		return api.DefaultWorkspace
-	}
-	return stored
-}
+func HomeOf(stored string) string { return cmp.Or(stored, api.DefaultWorkspace) }
 
 // StoredHome is the opposite of HomeOf.
 func StoredHome(workspace string) string {
@@ -82,15 +77,12 @@ func StoredHome(workspace string) string {
 	return workspace
 }
 
-// scope has the rows of some workspaces.
-type scope struct {
-	all  *memdb.Txn
-	only map[string]bool
-}
-
-// show returns a row as the scope has it, or nil. A table that is missing here has no rows in any
-// scope.
-func (s scope) show(row any) any {
+// show returns a row as members of the workspaces may see it, or nil. They see nothing of a table
+// that is missing here.
+func (s rows) show(row any) any {
+	if s.only == nil {
+		return row
+	}
 	seen := false
 	switch r := row.(type) {
 	case *jobRow:
@@ -131,14 +123,14 @@ func (s scope) show(row any) any {
 	return row
 }
 
-func (s scope) seesJob(id string) bool {
-	j := first[jobRow](s.all, tableJobs, "id", id)
+func (s rows) seesJob(id string) bool {
+	j := tableJobs.get(s.whole(), id)
 	return j != nil && s.only[HomeOf(j.Workspace)]
 }
 
 // seesUser reports whether somebody is a member of one of the workspaces.
-func (s scope) seesUser(id string) bool {
-	for _, w := range all[api.Workspace](s.all, tableWorkspaces, "id_prefix") {
+func (s rows) seesUser(id string) bool {
+	for _, w := range tableWorkspaces.all(s.whole()) {
 		if s.only[w.Name] && slices.ContainsFunc(w.Members, func(m api.Member) bool { return m.UserID == id }) {
 			return true
 		}
@@ -147,7 +139,7 @@ func (s scope) seesUser(id string) bool {
 }
 
 // node returns a node without the names of other workspaces that may use it.
-func (s scope) node(n *api.Node) any {
+func (s rows) node(n *api.Node) any {
 	if len(n.Workspaces) == 0 {
 		return n
 	}
@@ -158,65 +150,4 @@ func (s scope) node(n *api.Node) any {
 	out := *n
 	out.Workspaces = mine
 	return &out
-}
-
-func (s scope) First(table, index string, args ...any) (any, error) {
-	row, err := s.all.First(table, index, args...)
-	if err != nil || row == nil {
-		return nil, err
-	}
-	if shown := s.show(row); shown != nil {
-		return shown, nil
-	}
-	it, err := s.Get(table, index, args...) // the index may have more rows
-	if err != nil {
-		return nil, err
-	}
-	return it.Next(), nil
-}
-
-func (s scope) Last(table, index string, args ...any) (any, error) {
-	it, err := s.GetReverse(table, index, args...)
-	if err != nil {
-		return nil, err
-	}
-	return it.Next(), nil
-}
-
-func (s scope) Get(table, index string, args ...any) (memdb.ResultIterator, error) {
-	return s.filter(s.all.Get(table, index, args...))
-}
-
-func (s scope) GetReverse(table, index string, args ...any) (memdb.ResultIterator, error) {
-	return s.filter(s.all.GetReverse(table, index, args...))
-}
-
-func (s scope) LowerBound(table, index string, args ...any) (memdb.ResultIterator, error) {
-	return s.filter(s.all.LowerBound(table, index, args...))
-}
-
-func (s scope) ReverseLowerBound(table, index string, args ...any) (memdb.ResultIterator, error) {
-	return s.filter(s.all.ReverseLowerBound(table, index, args...))
-}
-
-func (s scope) filter(it memdb.ResultIterator, err error) (memdb.ResultIterator, error) {
-	if err != nil {
-		return nil, err
-	}
-	return scoped{it, s}, nil
-}
-
-// scoped leaves out the rows that a scope does not have.
-type scoped struct {
-	memdb.ResultIterator
-	scope scope
-}
-
-func (i scoped) Next() any {
-	for row := i.ResultIterator.Next(); row != nil; row = i.ResultIterator.Next() {
-		if shown := i.scope.show(row); shown != nil {
-			return shown
-		}
-	}
-	return nil
 }

@@ -29,20 +29,20 @@ func (c OpenSession) apply(m *mutation) (Result, error) {
 		return Result{}, invalid("session", "is not a session")
 	}
 	if c.Code != "" {
-		code := first[api.Token](m.txn, tableTokens, "id", c.Code)
+		code := tableTokens.get(m, c.Code)
 		if code == nil || code.Kind != api.TokenCode || code.Expired(c.At) {
 			return Result{}, invalid("code", "has expired or was already used: get a new link with `tunemesh open`")
 		}
-		m.remove(tableTokens, code)
+		tableTokens.remove(m, code)
 	}
-	if c.By != "" && c.By != c.Code && first[api.Token](m.txn, tableTokens, "id", c.By) == nil {
+	if c.By != "" && c.By != c.Code && tableTokens.get(m, c.By) == nil {
 		return Result{}, conflict("the session or token that approved this login has ended: log in again")
 	}
-	if s.Parent != "" && first[api.Token](m.txn, tableTokens, "id", s.Parent) == nil {
+	if s.Parent != "" && tableTokens.get(m, s.Parent) == nil {
 		return Result{}, invalid("token", "was revoked")
 	}
 	if s.UserID != "" && s.Parent == "" {
-		u := first[userRow](m.txn, tableUsers, "id", s.UserID)
+		u := tableUsers.get(m, s.UserID)
 		if u == nil || u.Disabled {
 			return Result{}, conflict("this account is disabled")
 		}
@@ -51,7 +51,7 @@ func (c OpenSession) apply(m *mutation) (Result, error) {
 		}
 		seen := *u
 		seen.SignedInAt, seen.Index = c.At, m.index
-		m.put(tableUsers, &seen)
+		tableUsers.put(m, &seen)
 	}
 	m.forgetSessions(c.At)
 	return CreateToken{Token: s}.apply(m)
@@ -59,9 +59,9 @@ func (c OpenSession) apply(m *mutation) (Result, error) {
 
 // forgetSessions removes sessions and sign-in codes that have expired.
 func (m *mutation) forgetSessions(now time.Time) {
-	for _, t := range all[api.Token](m.txn, tableTokens, "id_prefix") {
+	for _, t := range tableTokens.all(m) {
 		if t.Kind != "" && t.Expired(now) {
-			m.remove(tableTokens, t)
+			tableTokens.remove(m, t)
 		}
 	}
 }

@@ -52,7 +52,8 @@ type SetProvider struct {
 // Kinds of commands, as recorded in the log.
 
 func (AddSigningKey) Kind() string { return "add_signing_key" }
-func (SetProvider) Kind() string   { return "set_provider" }
+
+func (SetProvider) Kind() string { return "set_provider" }
 
 func (c AddSigningKey) apply(m *mutation) (Result, error) {
 	if err := checkID("id", c.Key.ID); err != nil {
@@ -72,7 +73,7 @@ func (c AddSigningKey) apply(m *mutation) (Result, error) {
 	row.SignIn = row.SignIn.with(func(s *signIn) {
 		s.Keys = append([]SigningKey{c.Key}, s.Keys[:min(len(s.Keys), 1)]...)
 	})
-	m.put(tableCluster, &row)
+	tableCluster.put(m, &row)
 	return Result{Created: true}, nil
 }
 
@@ -80,7 +81,7 @@ func (c SetProvider) apply(m *mutation) (Result, error) {
 	row := m.cluster()
 	had := m.adminCanSignIn("")
 	row.SignIn = row.SignIn.with(func(s *signIn) { s.Provider = c.Provider })
-	m.put(tableCluster, &row)
+	tableCluster.put(m, &row)
 	if had && !m.adminCanSignIn("") {
 		return Result{}, conflict("all admins sign in with the present provider: give one of them a password first, with `tunemesh user invite EMAIL`")
 	}
@@ -89,7 +90,7 @@ func (c SetProvider) apply(m *mutation) (Result, error) {
 
 // SigningKeys returns the keys of access tokens, the current one first.
 func (v View) SigningKeys() []SigningKey {
-	if r := first[clusterRow](v.begin(), tableCluster, "id", clusterKey); r != nil && r.SignIn != nil {
+	if r := v.cluster(); r.SignIn != nil {
 		return slices.Clone(r.SignIn.Keys)
 	}
 	return nil
@@ -97,7 +98,7 @@ func (v View) SigningKeys() []SigningKey {
 
 // Provider returns the OpenID provider, or ErrNotFound if there is none.
 func (v View) Provider() (api.Provider, error) {
-	if r := first[clusterRow](v.begin(), tableCluster, "id", clusterKey); r != nil && r.SignIn != nil && r.SignIn.Provider != nil {
+	if r := v.cluster(); r.SignIn != nil && r.SignIn.Provider != nil {
 		return *r.SignIn.Provider, nil
 	}
 	return api.Provider{}, notFound("the mesh has no OpenID provider")

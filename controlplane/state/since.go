@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -10,15 +11,11 @@ import (
 // JobsSince returns the jobs that changed after an index, in the order of their last changes. If
 // there are more than limit, ok is false.
 func (v View) JobsSince(after uint64, limit int) (jobs []api.Job, ok bool) {
-	it, err := v.begin().LowerBound(tableJobs, "changed", after+1)
-	if err != nil {
-		return nil, false
-	}
-	for raw := it.Next(); raw != nil; raw = it.Next() {
+	for j := range jobsByChange.upFrom(v, after+1) {
 		if len(jobs) == limit {
 			return nil, false
 		}
-		jobs = append(jobs, raw.(*jobRow).Job)
+		jobs = append(jobs, j.Job)
 	}
 	return jobs, true
 }
@@ -37,7 +34,7 @@ type Removed struct {
 func (v View) RemovedSince(after uint64) []Removed {
 	txn := v.begin()
 	var out []Removed
-	for _, d := range all[Deletion](txn, tableDeletions, "id_prefix") {
+	for d := range tableDeletions.each(txn) {
 		if d.Index <= after {
 			continue
 		}
@@ -48,33 +45,29 @@ func (v View) RemovedSince(after uint64) []Removed {
 		gone := false
 		switch d.Kind { // a dataset or model may exist again
 		case api.DeletionJob:
-			r.Topic, gone = api.TopicJobs, first[jobRow](txn, tableJobs, "id", d.ID) == nil
+			r.Topic, gone = api.TopicJobs, tableJobs.get(txn, d.ID) == nil
 		case api.DeletionDataset:
-			r.Topic, gone = api.TopicDatasets, first[api.Dataset](txn, tableDatasets, "id", d.ID) == nil
+			r.Topic, gone = api.TopicDatasets, tableDatasets.get(txn, d.ID) == nil
 		case api.DeletionModel:
-			r.Topic, gone = api.TopicModels, first[api.Model](txn, tableModels, "id", d.ID) == nil
+			r.Topic, gone = api.TopicModels, tableModels.get(txn, d.ID) == nil
 		}
 		if gone {
 			out = append(out, r)
 		}
 	}
-	for _, r := range all[revokedRow](txn, tableRevoked, "id_prefix") {
+	for r := range tableRevoked.each(txn) {
 		// The table also has tokens, whose ids are only letters and digits.
-		if r.Index > after && strings.ContainsAny(r.ID, "_-") && first[api.Node](txn, tableNodes, "id", r.ID) == nil {
+		if r.Index > after && strings.ContainsAny(r.ID, "_-") && tableNodes.get(txn, r.ID) == nil {
 			out = append(out, Removed{Topic: api.TopicNodes, ID: r.ID, Index: r.Index})
 		}
 	}
-	slices.SortFunc(out, func(a, b Removed) int { return int(a.Index) - int(b.Index) })
+	slices.SortFunc(out, func(a, b Removed) int { return cmp.Compare(a.Index, b.Index) })
 	return out
 }
 
 // EachLive calls f for each live attempt, by node.
 func (v View) EachLive(f func(a *api.Attempt)) {
-	it, err := v.begin().Get(tableAttempts, "live_prefix")
-	if err != nil {
-		return
-	}
-	for raw := it.Next(); raw != nil; raw = it.Next() {
-		f(&raw.(*attemptRow).Attempt)
+	for a := range liveAttempts.each(v) {
+		f(&a.Attempt)
 	}
 }

@@ -8,8 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-
-	"github.com/tunemesh/tunemesh/api"
 )
 
 // A snapshot consists of JSON lines: a header, one line per row, and a last line with
@@ -34,61 +32,22 @@ type snapshotLine struct {
 	End *int `json:"end,omitempty"`
 }
 
-// snapshotTables lists the tables in the order of a snapshot, each with a constructor
-// of its rows.
-func snapshotTables() []struct {
-	name string
-	row  func() any
-} {
-	return []struct {
-		name string
-		row  func() any
-	}{
-		{tableMeta, func() any { return &metaRow{} }},
-		{tableCluster, func() any { return &clusterRow{} }},
-		{tableServers, func() any { return &Server{} }},
-		{tableTokens, func() any { return &api.Token{} }},
-		{tableUsers, func() any { return &userRow{} }},
-		{tableWorkspaces, func() any { return &api.Workspace{} }},
-		{tableGPUTime, func() any { return &gpuRow{} }},
-		{tableRevoked, func() any { return &revokedRow{} }},
-		{tableDatasets, func() any { return &api.Dataset{} }},
-		{tableModels, func() any { return &api.Model{} }},
-		{tableNodes, func() any { return &api.Node{} }},
-		{tableDesired, func() any { return &desiredRow{} }},
-		{tableJobs, func() any { return &jobRow{} }},
-		{tableStages, func() any { return &stageRow{} }},
-		{tableAttempts, func() any { return &attemptRow{} }},
-		{tableTransitions, func() any { return &Transition{} }},
-		{tableDead, func() any { return &api.DeadLetter{} }},
-		{tableDeletions, func() any { return &Deletion{} }},
-		{tableAuditParts, func() any { return &AuditPart{} }},
-		{tableAudit, func() any { return &api.AuditEntry{} }},
-	}
-}
-
 // WriteSnapshot writes the state to w. It does not block writers of the state.
 func (v View) WriteSnapshot(w io.Writer) error {
 	v = v.frozen()
-	txn := v.begin()
 	out := bufio.NewWriterSize(w, 1<<16)
 	enc := json.NewEncoder(out)
 	if err := enc.Encode(snapshotHeader{snapshotFormat, snapshotVersion, v.Index()}); err != nil {
 		return fmt.Errorf("state: write snapshot: %w", err)
 	}
 	rows := 0
-	for _, t := range snapshotTables() {
-		it, err := txn.Get(t.name, "id")
-		if err != nil {
-			return fmt.Errorf("state: write snapshot: %s: %w", t.name, err)
-		}
-		for raw := it.Next(); raw != nil; raw = it.Next() {
-			row, err := json.Marshal(raw)
+	for _, t := range replicated {
+		for row, err := range t.encode(v) {
 			if err == nil {
-				err = enc.Encode(snapshotLine{Table: t.name, Row: row})
+				err = enc.Encode(snapshotLine{Table: t.schema().Name, Row: row})
 			}
 			if err != nil {
-				return fmt.Errorf("state: write snapshot: %s: %w", t.name, err)
+				return fmt.Errorf("state: write snapshot: %s: %w", t.schema().Name, err)
 			}
 			rows++
 		}
@@ -114,14 +73,16 @@ func (s *Store) Restore(r io.Reader) error {
 	if h.Format != snapshotFormat || h.Version < 1 || h.Version > snapshotVersion {
 		return fmt.Errorf("state: read snapshot: unknown format %q version %d: upgrade this server", h.Format, h.Version)
 	}
-	newRow := map[string]func() any{}
-	txn := s.db.Txn(true)
-	defer func() { txn.Abort() }()
-	for _, t := range snapshotTables() {
-		newRow[t.name] = t.row
-		if _, err := txn.DeleteAll(t.name, "id"); err != nil {
-			return fmt.Errorf("state: read snapshot: %s: %w", t.name, err)
-		}
+	m := &mutation{txn: s.db.Txn(true)}
+	defer m.txn.Abort()
+	tableRestores.put(m, &metaRow{Key: metaRestores, Value: m.view().Restores() + 1})
+	tables := map[string]anyTable{}
+	for _, t := range replicated {
+		tables[t.schema().Name] = t
+		t.removeAll(m)
+	}
+	if m.err != nil {
+		return fmt.Errorf("state: read snapshot: %w", m.err)
 	}
 	for rows := 0; ; rows++ {
 		var line snapshotLine
@@ -135,22 +96,15 @@ func (s *Store) Restore(r io.Reader) error {
 			if *line.End != rows {
 				return fmt.Errorf("state: read snapshot: %d rows, want %d", rows, *line.End)
 			}
-			if err := countRestore(txn); err != nil {
-				return fmt.Errorf("state: read snapshot: %w", err)
-			}
-			txn.Commit()
+			m.txn.Commit()
 			s.nodes.notifyAll()
 			return nil
 		}
-		create := newRow[line.Table]
-		if create == nil {
+		t := tables[line.Table]
+		if t == nil {
 			return fmt.Errorf("state: read snapshot: row %d: unknown table %q", rows+1, line.Table)
 		}
-		row := create()
-		if err := json.Unmarshal(line.Row, row); err != nil {
-			return fmt.Errorf("state: read snapshot: row %d of %s: %w", rows+1, line.Table, err)
-		}
-		if err := txn.Insert(line.Table, row); err != nil {
+		if err := t.decode(m, line.Row); err != nil {
 			return fmt.Errorf("state: read snapshot: row %d of %s: %w", rows+1, line.Table, err)
 		}
 	}

@@ -34,12 +34,12 @@ func (c ChangeUser) handsOver(u *userRow) bool { return c.Code != "" && u.Readdr
 
 // revokeOf revokes those tokens of a user that match.
 func (m *mutation) revokeOf(userID string, match func(*api.Token) bool) {
-	m.revokeAmong(all[api.Token](m.txn, tableTokens, "user", userID), match)
+	m.revokeAmong(tokensByUser.all(m, userID), match)
 }
 
 // revokeIssuedBy revokes what depends on a user being an admin.
 func (m *mutation) revokeIssuedBy(userID string) {
-	m.revokeAmong(all[api.Token](m.txn, tableTokens, "id_prefix"), func(t *api.Token) bool { return t.IssuedBy == userID })
+	m.revokeAmong(tableTokens.all(m), func(t *api.Token) bool { return t.IssuedBy == userID })
 }
 
 func (m *mutation) revokeAmong(tokens []*api.Token, match func(*api.Token) bool) {
@@ -55,9 +55,9 @@ func isEnabledAdmin(u *userRow) bool { return u != nil && u.Admin && !u.Disabled
 // dropLinks removes invitations and sign-in codes. They work once, and a backup does not know whether they
 // were used since.
 func (m *mutation) dropLinks() {
-	for _, t := range all[api.Token](m.txn, tableTokens, "id_prefix") {
+	for _, t := range tableTokens.all(m) {
 		if t.Kind == api.TokenInvite || t.Kind == api.TokenCode {
-			m.remove(tableTokens, t)
+			tableTokens.remove(m, t)
 		}
 	}
 }
@@ -73,7 +73,7 @@ func (v View) TokensEndingWith(id string) map[string]bool {
 	txn, found := v.begin(), map[string]bool{}
 	for next := []string{id}; len(next) > 0; next = next[1:] {
 		found[next[0]] = true
-		for _, child := range all[api.Token](txn, tableTokens, "parent", next[0]) {
+		for child := range tokensByParent.each(txn, next[0]) {
 			if !found[child.ID] {
 				next = append(next, child.ID)
 			}

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/hashicorp/go-memdb"
@@ -61,7 +60,7 @@ func (s *Store) Apply(index uint64, entry []byte) (Result, error) {
 		sent.by.Result = refusal(err)
 		m.audit(sent.by)
 	}
-	m.put(tableMeta, &metaRow{Key: metaIndex, Value: index})
+	tableMeta.put(m, &metaRow{Key: metaIndex, Value: index})
 	if m.err != nil {
 		return Result{}, fmt.Errorf("state: apply %s at %d: %w", command.Kind(), index, m.err)
 	}
@@ -92,50 +91,18 @@ type mutation struct {
 	desired []string
 }
 
-func (m *mutation) setErr(err error) {
-	if m.err == nil {
-		m.err = err
+func (m *mutation) note(table string, err error) {
+	if err != nil && m.err == nil {
+		m.err = fmt.Errorf("%s: %w", table, err)
 	}
 }
 
-func (m *mutation) put(table string, row any) {
-	m.noteDesired(row)
-	if err := m.txn.Insert(table, row); err != nil {
-		m.setErr(fmt.Errorf("%s: %w", table, err))
-	}
-}
+func (m *mutation) begin() rows { return rows{txn: m.txn} }
 
-func (m *mutation) remove(table string, row any) {
-	m.noteDesired(row)
-	if err := m.txn.Delete(table, row); err != nil && !errors.Is(err, memdb.ErrNotFound) {
-		m.setErr(fmt.Errorf("%s: %w", table, err))
-	}
-}
+func (m *mutation) view() View { return View{txn: func() *memdb.Txn { return m.txn }} }
 
-func (m *mutation) noteDesired(row any) {
-	if d, ok := row.(*desiredRow); ok {
-		m.desired = append(m.desired, d.NodeID)
-	}
-}
-
-// first returns the row with this exact key in an index, or nil.
-func first[R any](txn rows, table, index string, args ...any) *R {
-	raw, err := txn.First(table, index, args...)
-	if err != nil || raw == nil {
-		return nil
-	}
-	return raw.(*R)
-}
-
-// all returns the rows whose key starts with args, in key order.
-func all[R any](txn rows, table, index string, args ...any) []*R {
-	it, err := txn.Get(table, index, args...)
-	if err != nil {
-		return nil
-	}
-	var rows []*R
-	for raw := it.Next(); raw != nil; raw = it.Next() {
-		rows = append(rows, raw.(*R))
-	}
-	return rows
+// changeDesired records that the desired set of a node changes.
+func (m *mutation) changeDesired(nodeID string) {
+	tableDesired.put(m, &desiredRow{NodeID: nodeID, Index: m.index})
+	m.desired = append(m.desired, nodeID)
 }

@@ -14,20 +14,20 @@ const MaxTransitions = 4096
 
 // record numbers a transition and stores it for the event log.
 func (m *mutation) record(t Transition) {
-	j := first[jobRow](m.txn, tableJobs, "id", t.JobID)
+	j := tableJobs.get(m, t.JobID)
 	if j == nil {
-		m.setErr(fmt.Errorf("transition of unknown job %q", t.JobID))
+		m.note(tableTransitions.table, fmt.Errorf("there is no job %q", t.JobID))
 		return
 	}
 	next := *j
 	next.LastTransition++
 	next.Index = m.index
-	m.put(tableJobs, &next)
+	tableJobs.put(m, &next)
 	t.Number, t.Index, t.Reason = next.LastTransition, m.index, truncate(t.Reason)
-	m.put(tableTransitions, &t)
+	tableTransitions.put(m, &t)
 	if t.Number > MaxTransitions {
-		if old := first[Transition](m.txn, tableTransitions, "id", t.JobID, t.Number-MaxTransitions); old != nil {
-			m.remove(tableTransitions, old)
+		if old := tableTransitions.get(m, t.JobID, t.Number-MaxTransitions); old != nil {
+			tableTransitions.remove(m, old)
 		}
 	}
 }
@@ -40,7 +40,7 @@ func (m *mutation) move(s *stageRow, next api.StageState, reason, code string, a
 	t := Transition{JobID: s.JobID, Stage: s.Name, From: string(s.State), To: string(next),
 		Attempt: s.Attempt, Fence: s.Fence, NodeID: s.NodeID, Reason: reason, Code: code, At: at}
 	s.State, s.Index = next, m.index
-	m.put(tableStages, s)
+	tableStages.put(m, s)
 	m.record(t)
 	return nil
 }
@@ -63,7 +63,7 @@ func (m *mutation) moveJob(id string, next api.JobState, reason string, at time.
 	case api.JobSucceeded, api.JobFailed, api.JobCancelled:
 		j.FinishedAt = &at
 	}
-	m.put(tableJobs, &j)
+	tableJobs.put(m, &j)
 	m.record(Transition{JobID: id, From: string(from), To: string(next), Reason: reason, At: at})
 	return nil
 }

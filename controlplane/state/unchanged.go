@@ -1,7 +1,5 @@
 package state
 
-import "github.com/tunemesh/tunemesh/api"
-
 // Kind is a kind of thing that a command can change conditionally.
 type Kind string
 
@@ -48,29 +46,25 @@ func (c conditional) apply(m *mutation) (Result, error) {
 func (m *mutation) indexOf(kind Kind, id string) uint64 {
 	switch kind {
 	case KindDataset:
-		if r := first[api.Dataset](m.txn, tableDatasets, "id", id); r != nil {
+		if r := tableDatasets.get(m, id); r != nil {
 			return r.Index
 		}
 	case KindJob:
-		if r := first[jobRow](m.txn, tableJobs, "id", id); r != nil {
+		if r := tableJobs.get(m, id); r != nil {
 			return r.Index
 		}
 	case KindModel:
-		if r := first[api.Model](m.txn, tableModels, "id", id); r != nil {
+		if r := tableModels.get(m, id); r != nil {
 			return r.Index
 		}
 	case KindNode:
-		if r := first[api.Node](m.txn, tableNodes, "id", id); r != nil {
+		if r := tableNodes.get(m, id); r != nil {
 			return r.Index
 		}
 	case KindSettings:
-		if r := first[clusterRow](m.txn, tableCluster, "id", clusterKey); r != nil {
-			return r.SettingsIndex
-		}
+		return m.cluster().SettingsIndex
 	case KindStores:
-		if r := first[clusterRow](m.txn, tableCluster, "id", clusterKey); r != nil {
-			return r.StoresIndex
-		}
+		return m.cluster().StoresIndex
 	case KindSchedule:
 		return m.view().Backups().ScheduleIndex
 	}

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -60,7 +61,9 @@ type DeleteUser struct {
 // Kinds of commands, as recorded in the log.
 
 func (CreateUser) Kind() string { return "create_user" }
+
 func (ChangeUser) Kind() string { return "change_user" }
+
 func (DeleteUser) Kind() string { return "delete_user" }
 
 func (c CreateUser) apply(m *mutation) (Result, error) {
@@ -68,7 +71,7 @@ func (c CreateUser) apply(m *mutation) (Result, error) {
 		return Result{}, err
 	}
 	created := false
-	have := first[userRow](m.txn, tableUsers, "id", c.User.ID)
+	have := tableUsers.get(m, c.User.ID)
 	switch {
 	case have == nil:
 		if err := m.freeEmail(c.User.Email, c.User.ID); err != nil {
@@ -77,7 +80,7 @@ func (c CreateUser) apply(m *mutation) (Result, error) {
 		row := userRow{User: c.User, Password: c.Password, Identity: c.Identity}
 		row.Index = m.index
 		firstAdmin := c.EndStale && m.isActiveAdmin(&row) && !m.adminCanSignIn("")
-		m.put(tableUsers, &row)
+		tableUsers.put(m, &row)
 		if firstAdmin {
 			m.dropOpenInvitations()
 		}
@@ -94,19 +97,19 @@ func (c CreateUser) apply(m *mutation) (Result, error) {
 }
 
 func (c ChangeUser) apply(m *mutation) (Result, error) {
-	have := first[userRow](m.txn, tableUsers, "id", c.ID)
+	have := tableUsers.get(m, c.ID)
 	if have == nil {
 		return Result{}, notFound("there is no user %q", c.ID)
 	}
-	if c.EndStale && c.KeepSession != "" && first[api.Token](m.txn, tableTokens, "id", c.KeepSession) == nil {
+	if c.EndStale && c.KeepSession != "" && tableTokens.get(m, c.KeepSession) == nil {
 		return Result{}, conflict("your session has ended: sign in again")
 	}
 	if c.Code != "" {
-		code := first[api.Token](m.txn, tableTokens, "id", c.Code)
+		code := tableTokens.get(m, c.Code)
 		if code == nil || code.Kind != api.TokenInvite || code.UserID != c.ID || code.Expired(c.At) {
 			return Result{}, invalid("code", "has expired or was already used: ask an admin for a new invitation")
 		}
-		m.remove(tableTokens, code)
+		tableTokens.remove(m, code)
 	}
 	row := *have
 	row.Index = m.index
@@ -122,20 +125,10 @@ func (c ChangeUser) apply(m *mutation) (Result, error) {
 		}
 		row.Email = *c.Email
 	}
-	if c.Name != nil {
-		row.Name = *c.Name
-	}
-	if c.Admin != nil {
-		row.Admin = *c.Admin
-	}
-	if c.Disabled != nil {
-		row.Disabled = *c.Disabled
-	}
-	if c.Password != nil {
-		row.Password = *c.Password
-	}
+	row.Name, row.Password = valueOr(c.Name, row.Name), valueOr(c.Password, row.Password)
+	row.Admin, row.Disabled = valueOr(c.Admin, row.Admin), valueOr(c.Disabled, row.Disabled)
 	if c.Identity != nil {
-		if other := first[userRow](m.txn, tableUsers, "identity", c.Identity.Issuer, c.Identity.Subject); other != nil && other.ID != c.ID {
+		if other := usersByIdentity.get(m, c.Identity.Issuer, c.Identity.Subject); other != nil && other.ID != c.ID {
 			return Result{}, conflict("this login of the OpenID provider already belongs to another account")
 		}
 		row.Identity = c.Identity
@@ -144,7 +137,7 @@ func (c ChangeUser) apply(m *mutation) (Result, error) {
 		return Result{}, lastAdmin(have)
 	}
 	closed := !m.adminCanSignIn("")
-	m.put(tableUsers, &row)
+	tableUsers.put(m, &row)
 	if closed && m.isActiveAdmin(&row) {
 		m.dropOpenInvitations()
 	}
@@ -159,7 +152,7 @@ func (c ChangeUser) apply(m *mutation) (Result, error) {
 }
 
 func (c DeleteUser) apply(m *mutation) (Result, error) {
-	have := first[userRow](m.txn, tableUsers, "id", c.ID)
+	have := tableUsers.get(m, c.ID)
 	if have == nil {
 		return Result{}, notFound("there is no user %q", c.ID)
 	}
@@ -169,33 +162,31 @@ func (c DeleteUser) apply(m *mutation) (Result, error) {
 	m.revokeOf(c.ID, func(*api.Token) bool { return true })
 	m.revokeIssuedBy(c.ID)
 	var gone []api.Membership
-	for _, old := range memberships(m.txn, c.ID) {
+	for _, old := range m.view().Memberships(c.ID) {
 		gone = append(gone, api.Membership{Workspace: old.Workspace})
 	}
 	if err := m.setMemberships(c.ID, gone); err != nil {
 		return Result{}, err
 	}
-	m.remove(tableUsers, have)
-	m.put(tableRevoked, &revokedRow{ID: c.ID, Index: m.index})
+	tableUsers.remove(m, have)
+	tableRevoked.put(m, &revokedRow{ID: c.ID, Index: m.index})
 	return Result{}, nil
 }
 
 // dropOpenInvitations removes the admin accounts that whoever has the link could take. They are for the
 // first admin, and their links are in logs.
 func (m *mutation) dropOpenInvitations() {
-	for _, u := range all[userRow](m.txn, tableUsers, "id_prefix") {
+	for _, u := range tableUsers.all(m) {
 		if !u.Admin || u.Email != "" || u.Password != "" || u.Identity != nil {
 			continue
 		}
-		for _, t := range all[api.Token](m.txn, tableTokens, "user", u.ID) {
-			m.revoke(t)
-		}
-		m.remove(tableUsers, u)
+		m.revokeOf(u.ID, func(*api.Token) bool { return true })
+		tableUsers.remove(m, u)
 	}
 }
 
 func (m *mutation) freeEmail(email, id string) error {
-	if other := first[userRow](m.txn, tableUsers, "email", strings.ToLower(email)); email != "" && other != nil && other.ID != id {
+	if other := usersByEmail.get(m, strings.ToLower(email)); email != "" && other != nil && other.ID != id {
 		return conflict("there is already an account with the e-mail address %s", email)
 	}
 	return nil
@@ -223,12 +214,7 @@ func (m *mutation) isLastAdmin(u *userRow) bool {
 
 // adminCanSignIn reports whether an admin account can sign in, other than the given one.
 func (m *mutation) adminCanSignIn(except string) bool {
-	for _, u := range all[userRow](m.txn, tableUsers, "id_prefix") {
-		if u.ID != except && m.isActiveAdmin(u) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(tableUsers.all(m), func(u *userRow) bool { return u.ID != except && m.isActiveAdmin(u) })
 }
 
 func (m *mutation) isActiveAdmin(u *userRow) bool {
@@ -238,8 +224,8 @@ func (m *mutation) isActiveAdmin(u *userRow) bool {
 	if u.Password != "" && u.Email != "" {
 		return true
 	}
-	cluster := first[clusterRow](m.txn, tableCluster, "id", clusterKey)
-	return u.Identity != nil && cluster != nil && cluster.SignIn != nil && cluster.SignIn.Provider != nil && cluster.SignIn.Provider.Issuer == u.Identity.Issuer
+	provider, err := m.view().Provider()
+	return err == nil && u.Identity != nil && u.Identity.Issuer == provider.Issuer
 }
 
 // opensMesh reports whether a token alone is enough to manage the mesh for good.
@@ -250,7 +236,7 @@ func opensMesh(t *api.Token) bool {
 // inherit makes a token independent of the one that it was made with, if it can then replace the last
 // admin token. It reports whether it did.
 func (m *mutation) inherit(id, last string) bool {
-	t := first[api.Token](m.txn, tableTokens, "id", id)
+	t := tableTokens.get(m, id)
 	if t == nil || id == last {
 		return false
 	}
@@ -259,17 +245,12 @@ func (m *mutation) inherit(id, last string) bool {
 	if !opensMesh(&heir) {
 		return false
 	}
-	m.put(tableTokens, &heir)
+	tableTokens.put(m, &heir)
 	return true
 }
 
 func (m *mutation) otherAdminToken(id string) bool {
-	for _, t := range all[api.Token](m.txn, tableTokens, "id_prefix") {
-		if t.ID != id && opensMesh(t) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(tableTokens.all(m), func(t *api.Token) bool { return t.ID != id && opensMesh(t) })
 }
 
 // public returns the account as the API shows it.
@@ -286,7 +267,7 @@ func (r *userRow) public() api.User {
 
 // Password returns the password hash of an account, or "".
 func (v View) Password(id string) string {
-	if r := first[userRow](v.begin(), tableUsers, "id", id); r != nil {
+	if r := tableUsers.get(v, id); r != nil {
 		return r.Password
 	}
 	return ""
@@ -294,7 +275,7 @@ func (v View) Password(id string) string {
 
 // UserByIdentity returns the account of a person at an OpenID provider.
 func (v View) UserByIdentity(i Identity) (api.User, error) {
-	r := first[userRow](v.begin(), tableUsers, "identity", i.Issuer, i.Subject)
+	r := usersByIdentity.get(v, i.Issuer, i.Subject)
 	if r == nil {
 		return api.User{}, notFound("nobody has this login")
 	}
@@ -303,5 +284,5 @@ func (v View) UserByIdentity(i Identity) (api.User, error) {
 
 // TokensOf returns the tokens and sessions of a user by id.
 func (v View) TokensOf(userID string) []api.Token {
-	return copies(all[api.Token](v.begin(), tableTokens, "user", userID))
+	return tokensByUser.list(v, userID)
 }

@@ -23,7 +23,6 @@ const (
 	TopicAttempts                 // live attempts: placed, changed, ended
 	TopicTransitions              // transitions: added, trimmed
 	TopicUnpublished              // stages to publish
-	TopicServers                  // servers of the control plane
 	TopicWorkspaces               // workspaces: members, quotas
 	TopicDeletions                // deletions: recorded, finished, forgotten
 	TopicIndex                    // everything: each applied entry
@@ -40,32 +39,25 @@ func (s *Store) Watch(topics ...Topic) Watch {
 }
 
 func topicChannel(txn *memdb.Txn, t Topic) <-chan struct{} {
-	var it memdb.ResultIterator
-	var err error
 	switch t {
 	case TopicReady:
-		it, err = txn.Get(tableStages, "ready", "ready")
+		return readyStages.watch(txn)
 	case TopicNodes:
-		it, err = txn.Get(tableNodes, "id_prefix")
+		return tableNodes.watch(txn)
 	case TopicAttempts:
-		it, err = txn.Get(tableAttempts, "live_prefix")
+		return liveAttempts.watch(txn)
 	case TopicTransitions:
-		it, err = txn.Get(tableTransitions, "id_prefix")
+		return tableTransitions.watch(txn)
 	case TopicUnpublished:
-		it, err = txn.Get(tableStages, "unpublished", "unpublished")
-	case TopicServers:
-		it, err = txn.Get(tableServers, "id_prefix")
+		return unpublishedStages.watch(txn)
 	case TopicWorkspaces:
-		it, err = txn.Get(tableWorkspaces, "id_prefix")
+		return tableWorkspaces.watch(txn)
 	case TopicDeletions:
-		it, err = txn.Get(tableDeletions, "id_prefix")
+		return tableDeletions.watch(txn)
 	case TopicIndex:
-		it, err = txn.Get(tableMeta, "id", metaIndex)
+		return tableMeta.watch(txn, metaIndex)
 	}
-	if err != nil || it == nil {
-		return nil
-	}
-	return it.WatchCh()
+	return nil
 }
 
 // Add makes the watch fire for another channel too.
@@ -139,11 +131,7 @@ func (b *nodeWatches) fire(i int) {
 // WatchJob returns a channel that is closed at the next change of a job or one of its stages. Call
 // it before you read the job.
 func (s *Store) WatchJob(jobID string) <-chan struct{} {
-	it, err := s.db.Txn(false).Get(tableTransitions, "id_prefix", jobID)
-	if err != nil {
-		return nil
-	}
-	return it.WatchCh()
+	return tableTransitions.watch(s.db.Txn(false), jobID)
 }
 
 // WaitIndex returns once the state contains the entry with this index.

@@ -1,12 +1,12 @@
 package state
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // PutWorkspace creates a workspace or changes its quota. Creating one that exists is a conflict.
@@ -38,9 +38,12 @@ type SetNodeWorkspaces struct {
 
 // Kinds of commands, as recorded in the log.
 
-func (PutWorkspace) Kind() string      { return "put_workspace" }
-func (SetMember) Kind() string         { return "set_member" }
-func (DeleteWorkspace) Kind() string   { return "delete_workspace" }
+func (PutWorkspace) Kind() string { return "put_workspace" }
+
+func (SetMember) Kind() string { return "set_member" }
+
+func (DeleteWorkspace) Kind() string { return "delete_workspace" }
+
 func (SetNodeWorkspaces) Kind() string { return "set_node_workspaces" }
 
 func (c PutWorkspace) apply(m *mutation) (Result, error) {
@@ -67,7 +70,7 @@ func (m *mutation) putWorkspace(w api.Workspace, at time.Time) {
 		w.CreatedAt = at
 	}
 	w.Index = m.index
-	m.put(tableWorkspaces, &w)
+	tableWorkspaces.put(m, &w)
 }
 
 func (c SetMember) apply(m *mutation) (Result, error) {
@@ -98,20 +101,14 @@ func (c DeleteWorkspace) apply(m *mutation) (Result, error) {
 	if content := m.view().In(c.Name).contents(); content != "" {
 		return Result{}, conflict("workspace %q is not empty: it has %s", c.Name, content)
 	}
-	for _, n := range all[api.Node](m.txn, tableNodes, "id_prefix") {
+	for _, n := range tableNodes.all(m) {
 		if slices.Contains(n.Workspaces, c.Name) {
 			return Result{}, conflict("node %s is limited to workspace %q: change that first", n.Name, c.Name)
 		}
 	}
-	for _, t := range all[api.Token](m.txn, tableTokens, "id_prefix") {
-		if t.Workspace == c.Name {
-			m.revoke(t)
-		}
-	}
-	for _, g := range all[gpuRow](m.txn, tableGPUTime, "id_prefix", c.Name) {
-		m.remove(tableGPUTime, g)
-	}
-	m.remove(tableWorkspaces, &w)
+	m.revokeAmong(tableTokens.all(m), func(t *api.Token) bool { return t.Workspace == c.Name })
+	tableGPUTime.removeAll(m, c.Name)
+	tableWorkspaces.remove(m, &w)
 	return Result{}, nil
 }
 
@@ -119,11 +116,8 @@ func (c DeleteWorkspace) apply(m *mutation) (Result, error) {
 func (v View) contents() string {
 	var parts []string
 	count := func(n int, what string) {
-		switch {
-		case n == 1:
-			parts = append(parts, "1 "+what)
-		case n > 1:
-			parts = append(parts, fmt.Sprintf("%d %ss", n, what))
+		if n > 0 {
+			parts = append(parts, human.Plural(n, what))
 		}
 	}
 	c := v.Content()
@@ -136,8 +130,8 @@ func (v View) contents() string {
 // Content counts what belongs to the workspaces of a view.
 func (v View) Content() api.WorkspaceContent {
 	txn := v.begin()
-	out := api.WorkspaceContent{Jobs: len(all[jobRow](txn, tableJobs, "id_prefix")), Datasets: len(all[api.Dataset](txn, tableDatasets, "id_prefix"))}
-	for _, mod := range all[api.Model](txn, tableModels, "id_prefix") {
+	out := api.WorkspaceContent{Jobs: len(tableJobs.all(txn)), Datasets: len(tableDatasets.all(txn))}
+	for mod := range tableModels.each(txn) {
 		if mod.Workspace != "" {
 			out.Models++
 		}
@@ -146,19 +140,18 @@ func (v View) Content() api.WorkspaceContent {
 }
 
 func (c SetNodeWorkspaces) apply(m *mutation) (Result, error) {
-	have := first[api.Node](m.txn, tableNodes, "id", c.NodeID)
-	if have == nil {
-		return Result{}, notFound("there is no node %q", c.NodeID)
+	n, err := tableNodes.find(m, c.NodeID)
+	if err != nil {
+		return Result{}, err
 	}
 	for _, w := range c.Workspaces {
 		if _, err := m.view().Workspace(w); err != nil {
 			return Result{}, invalid("workspaces", "names %q, which does not exist", w)
 		}
 	}
-	if !slices.Equal(have.Workspaces, c.Workspaces) {
-		n := *have
+	if !slices.Equal(n.Workspaces, c.Workspaces) {
 		n.Workspaces, n.Index = c.Workspaces, m.index
-		m.put(tableNodes, &n)
+		tableNodes.put(m, &n)
 	}
 	return Result{}, nil
 }
