@@ -121,3 +121,54 @@ func (v View) TokensNotIn(other View) (tokens []api.Token, nodes int) {
 func (v View) Used() bool {
 	return first(tableJobs.each(v)) != nil || first(tableDatasets.each(v)) != nil
 }
+
+// keepSettings keeps the settings and the schedule of the backups of a restored state, unless the
+// cluster has its own. So a cluster that was lost and restored works as before.
+func (m *mutation) keepSettings(restored clusterRow) {
+	row := m.cluster()
+	if row.Settings == (api.ClusterSettings{}) {
+		row.Settings, row.SettingsIndex = restored.Settings, m.index
+	}
+	if restored.Backups != nil && (row.Backups == nil || row.Backups.Schedule.Every == "") {
+		row.Backups = restored.Backups
+	}
+	if restored.SignIn != nil && restored.SignIn.Provider != nil && (row.SignIn == nil || row.SignIn.Provider == nil) {
+		row.SignIn = row.SignIn.with(func(s *signIn) { s.Provider = restored.SignIn.Provider })
+	}
+	tableCluster.put(m, &row)
+}
+
+// dropLinks removes invitations and sign-in codes. They work once, and a backup does not know whether they
+// were used since.
+func (m *mutation) dropLinks() {
+	for _, t := range tableTokens.all(m) {
+		if t.Kind == api.TokenInvite || t.Kind == api.TokenCode {
+			tableTokens.remove(m, t)
+		}
+	}
+}
+
+// keepAudit continues the audit log of a cluster whose state a backup replaces. If the cluster is new,
+// the log of the backup continues instead, with the entries of the cluster after it.
+func (m *mutation) keepAudit(cluster View) {
+	own, parts := cluster.AuditLog()
+	if len(own) == 0 {
+		return
+	}
+	last, known := m.lastAudit(), len(parts) > 0
+	for _, e := range own {
+		known = known || e.Seq == last.Seq && e.Hash == last.Hash // the backup is of this cluster
+	}
+	if !known && last.Seq > 0 {
+		for _, e := range own {
+			if have := tableAudit.get(m, e.Seq); have == nil || have.Hash != e.Hash {
+				m.audit(e.AuditEvent)
+			}
+		}
+		return
+	}
+	tableAudit.removeAll(m)
+	tableAudit.copyFrom(m, cluster)
+	tableAuditParts.removeAll(m)
+	tableAuditParts.copyFrom(m, cluster)
+}

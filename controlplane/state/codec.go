@@ -24,77 +24,42 @@ type envelope struct {
 
 // codec describes one kind of command.
 type codec struct {
-	// version is the newest version of the kind. The decoder also accepts older ones.
-	version int
-	// since is the protocol version that introduced it: it may be proposed once all
-	// servers speak that protocol version.
-	since  int
+	protocol
 	decode func(data []byte) (Command, error)
 }
 
-func decodeAs[C Command](data []byte) (Command, error) {
-	var c C
-	err := json.Unmarshal(data, &c)
-	return c, err
+// protocol says which servers understand a command.
+type protocol struct {
+	// version is the newest version of the command. The decoder also accepts older ones.
+	version int
+	// since is the protocol version that introduced that version. The command may be proposed once
+	// all servers speak it.
+	since int
 }
 
-// codecs holds the codec of each kind.
-var codecs = map[string]codec{
-	AddSigningKey{}.Kind():      {1, 1, decodeAs[AddSigningKey]},
-	ApproveNode{}.Kind():        {1, 1, decodeAs[ApproveNode]},
-	ArchiveAudit{}.Kind():       {1, 1, decodeAs[ArchiveAudit]},
-	ArchiveEvents{}.Kind():      {1, 1, decodeAs[ArchiveEvents]},
-	CancelJob{}.Kind():          {1, 1, decodeAs[CancelJob]},
-	ChangeGossipKey{}.Kind():    {1, 1, decodeAs[ChangeGossipKey]},
-	ChangeUser{}.Kind():         {1, 1, decodeAs[ChangeUser]},
-	CreateDataset{}.Kind():      {1, 1, decodeAs[CreateDataset]},
-	CreateJob{}.Kind():          {1, 1, decodeAs[CreateJob]},
-	CreateModel{}.Kind():        {1, 1, decodeAs[CreateModel]},
-	CreateToken{}.Kind():        {1, 1, decodeAs[CreateToken]},
-	CreateUser{}.Kind():         {1, 1, decodeAs[CreateUser]},
-	DeleteCheckpoints{}.Kind():  {1, 1, decodeAs[DeleteCheckpoints]},
-	DeleteDataset{}.Kind():      {1, 1, decodeAs[DeleteDataset]},
-	DeleteJob{}.Kind():          {1, 1, decodeAs[DeleteJob]},
-	DeleteModel{}.Kind():        {1, 1, decodeAs[DeleteModel]},
-	DeleteWorkspace{}.Kind():    {1, 1, decodeAs[DeleteWorkspace]},
-	DeleteUser{}.Kind():         {1, 1, decodeAs[DeleteUser]},
-	Describe{}.Kind():           {1, 1, decodeAs[Describe]},
-	EnrolNode{}.Kind():          {1, 1, decodeAs[EnrolNode]},
-	FinishDeletion{}.Kind():     {1, 1, decodeAs[FinishDeletion]},
-	ForgetDeletions{}.Kind():    {1, 1, decodeAs[ForgetDeletions]},
-	MarkLost{}.Kind():           {1, 1, decodeAs[MarkLost]},
-	MarkPublished{}.Kind():      {1, 1, decodeAs[MarkPublished]},
-	MarkUnknown{}.Kind():        {1, 1, decodeAs[MarkUnknown]},
-	OpenSession{}.Kind():        {1, 1, decodeAs[OpenSession]},
-	PlaceAttempts{}.Kind():      {1, 1, decodeAs[PlaceAttempts]},
-	PutWorkspace{}.Kind():       {1, 1, decodeAs[PutWorkspace]},
-	Reconnected{}.Kind():        {1, 1, decodeAs[Reconnected]},
-	RecordAudit{}.Kind():        {1, 1, decodeAs[RecordAudit]},
-	RecordBackup{}.Kind():       {1, 1, decodeAs[RecordBackup]},
-	RecordCheckpoint{}.Kind():   {1, 1, decodeAs[RecordCheckpoint]},
-	RemoveNode{}.Kind():         {1, 1, decodeAs[RemoveNode]},
-	RemoveServer{}.Kind():       {1, 1, decodeAs[RemoveServer]},
-	ReportAttempts{}.Kind():     {1, 1, decodeAs[ReportAttempts]},
-	ResumeJob{}.Kind():          {1, 1, decodeAs[ResumeJob]},
-	RevokeToken{}.Kind():        {1, 1, decodeAs[RevokeToken]},
-	SetBackupSchedule{}.Kind():  {1, 1, decodeAs[SetBackupSchedule]},
-	SetClusterSettings{}.Kind(): {1, 1, decodeAs[SetClusterSettings]},
-	SetDrain{}.Kind():           {1, 1, decodeAs[SetDrain]},
-	SetKeyring{}.Kind():         {1, 1, decodeAs[SetKeyring]},
-	SetMember{}.Kind():          {1, 1, decodeAs[SetMember]},
-	SetMinVersion{}.Kind():      {1, 1, decodeAs[SetMinVersion]},
-	SetNodeWorkspaces{}.Kind():  {1, 1, decodeAs[SetNodeWorkspaces]},
-	SetProvider{}.Kind():        {1, 1, decodeAs[SetProvider]},
-	SetStores{}.Kind():          {1, 1, decodeAs[SetStores]},
-	TrimTransitions{}.Kind():    {1, 1, decodeAs[TrimTransitions]},
-	UpsertNode{}.Kind():         {1, 1, decodeAs[UpsertNode]},
-	UpsertServer{}.Kind():       {1, 1, decodeAs[UpsertServer]},
-	UseToken{}.Kind():           {1, 1, decodeAs[UseToken]},
+// codecs holds the codec of each kind. It does not change after the program has started.
+var codecs = map[string]codec{}
+
+// register makes a command known to Encode and Decode.
+func register[C Command](p protocol) {
+	var empty C
+	if _, taken := codecs[empty.Kind()]; taken {
+		panic("state: two commands have the kind " + empty.Kind())
+	}
+	codecs[empty.Kind()] = codec{p, func(data []byte) (Command, error) {
+		var c C
+		err := json.Unmarshal(data, &c)
+		return c, err
+	}}
 }
 
 // Encode returns the log entry of a command. It returns ErrInvalid for values that
 // JSON cannot represent, such as a NaN metric, and for entries larger than MaxEntry.
 func Encode(c Command) ([]byte, error) {
+	known, ok := codecs[c.Kind()]
+	if !ok {
+		return nil, fmt.Errorf("state: the command %s is not registered: call register in its file", c.Kind())
+	}
 	plain, seen, by := c, (*version)(nil), (*api.AuditEvent)(nil)
 	if sent, ok := plain.(attributed); ok {
 		plain, by = sent.Command, &sent.by
@@ -106,7 +71,7 @@ func Encode(c Command) ([]byte, error) {
 	if err != nil {
 		return nil, invalid("", "cannot encode %s: %v", c.Kind(), err)
 	}
-	entry, err := json.Marshal(envelope{Kind: c.Kind(), Version: codecs[c.Kind()].version, Command: body, If: seen, By: by})
+	entry, err := json.Marshal(envelope{Kind: c.Kind(), Version: known.version, Command: body, If: seen, By: by})
 	if err != nil {
 		return nil, invalid("", "cannot encode %s: %v", c.Kind(), err)
 	}

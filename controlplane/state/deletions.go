@@ -1,8 +1,8 @@
 package state
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -31,194 +31,6 @@ type DeletionRef struct {
 	Kind  api.DeletionKind `json:"kind"`
 	ID    string           `json:"id"`
 	Index uint64           `json:"index"`
-}
-
-// Dependents says what happens to the jobs that use what is deleted. Without Force, the command
-// is a conflict if a job uses it that is not in Jobs. A job that has not ended always is one.
-type Dependents struct {
-	Jobs  []string `json:"jobs,omitempty"`  // are deleted too
-	Force bool     `json:"force,omitempty"` // other jobs stay, although they may not be resumed any more
-}
-
-// DeleteJob deletes a job that has ended.
-type DeleteJob struct {
-	JobID string `json:"job_id"`
-	Dependents
-	By string    `json:"by,omitempty"`
-	At time.Time `json:"at"`
-}
-
-// DeleteDataset deletes a dataset.
-type DeleteDataset struct {
-	ID string `json:"id"`
-	Dependents
-	By string    `json:"by,omitempty"`
-	At time.Time `json:"at"`
-}
-
-// DeleteModel deletes a base model. Files that another model or job needs stay.
-type DeleteModel struct {
-	Name string `json:"name"`
-	Dependents
-	By string    `json:"by,omitempty"`
-	At time.Time `json:"at"`
-}
-
-// DeleteCheckpoints deletes checkpoints of a job that has ended: those with these names, or all.
-// Without Force, it is a conflict to delete the newest checkpoint of a stage that may continue.
-type DeleteCheckpoints struct {
-	JobID string    `json:"job_id"`
-	Names []string  `json:"names,omitempty"`
-	Force bool      `json:"force,omitempty"`
-	By    string    `json:"by,omitempty"`
-	At    time.Time `json:"at"`
-}
-
-// FinishDeletion records that the files of a deletion are gone. It changes nothing if the
-// deletion has changed since.
-type FinishDeletion struct {
-	Deletion DeletionRef `json:"deletion"`
-	// Files and Bytes count what was removed besides the files in Deletion.Remove.
-	Files int64 `json:"files"`
-	Bytes int64 `json:"bytes"`
-}
-
-// ForgetDeletions removes the records of finished deletions.
-type ForgetDeletions struct {
-	Deletions []DeletionRef `json:"deletions"`
-}
-
-// Kinds of commands, as recorded in the log.
-
-func (DeleteJob) Kind() string { return "delete_job" }
-
-func (DeleteDataset) Kind() string { return "delete_dataset" }
-
-func (DeleteModel) Kind() string { return "delete_model" }
-
-func (DeleteCheckpoints) Kind() string { return "delete_checkpoints" }
-
-func (FinishDeletion) Kind() string { return "finish_deletion" }
-
-func (ForgetDeletions) Kind() string { return "forget_deletions" }
-
-func (c DeleteJob) apply(m *mutation) (Result, error) {
-	if m.deletion(api.DeletionJob, c.JobID) != nil {
-		return Result{}, nil
-	}
-	j, err := m.job(c.JobID)
-	if err != nil {
-		return Result{}, err
-	}
-	if !j.State.Terminal() {
-		return Result{}, conflict("job %q is %s: cancel it first", j.ID, j.State)
-	}
-	with, err := m.dependents(api.DeletionJob, j.ID, c.Dependents)
-	if err != nil {
-		return Result{}, err
-	}
-	m.removeJobs(append(with, j), c.By, c.At)
-	m.noteJobs(api.DeletionJob, j.ID, with)
-	return Result{Created: true}, nil
-}
-
-func (c DeleteDataset) apply(m *mutation) (Result, error) {
-	d := tableDatasets.get(m, c.ID)
-	if d == nil {
-		if m.deletion(api.DeletionDataset, c.ID) != nil {
-			return Result{}, nil
-		}
-		return Result{}, notFound("there is no dataset %q", c.ID)
-	}
-	with, err := m.dependents(api.DeletionDataset, d.ID, c.Dependents)
-	if err != nil {
-		return Result{}, err
-	}
-	m.removeJobs(with, c.By, c.At)
-	tableDatasets.remove(m, d)
-	m.deleted(api.DeletionDataset, d.ID, d.Workspace, c.By, c.At, []api.Artifact{{Bucket: api.BucketDatasets, Key: d.Key, Size: d.Size}})
-	m.noteJobs(api.DeletionDataset, d.ID, with)
-	return Result{Created: true}, nil
-}
-
-func (c DeleteModel) apply(m *mutation) (Result, error) {
-	mod := tableModels.get(m, c.Name)
-	if mod == nil {
-		if m.deletion(api.DeletionModel, c.Name) != nil {
-			return Result{}, nil
-		}
-		return Result{}, notFound("there is no model %q", c.Name)
-	}
-	if mod.Bundled {
-		return Result{}, conflict("model %q is part of Tunemesh and cannot be deleted", c.Name)
-	}
-	with, err := m.dependents(api.DeletionModel, mod.Name, c.Dependents)
-	if err != nil {
-		return Result{}, err
-	}
-	m.removeJobs(with, c.By, c.At)
-	tableModels.remove(m, mod)
-	m.deleted(api.DeletionModel, mod.Name, mod.Workspace, c.By, c.At, m.unneeded(mod.Files))
-	m.noteJobs(api.DeletionModel, mod.Name, with)
-	return Result{Created: true}, nil
-}
-
-func (c DeleteCheckpoints) apply(m *mutation) (Result, error) {
-	j, err := m.job(c.JobID)
-	if err != nil {
-		return Result{}, err
-	}
-	if !j.State.Terminal() {
-		return Result{}, conflict("job %q is %s and needs its checkpoints: cancel it first", j.ID, j.State)
-	}
-	var files []api.Artifact
-	for _, s := range m.stages(j.ID) {
-		var kept []api.Checkpoint
-		for i, k := range s.Checkpoints {
-			if len(c.Names) > 0 && !slices.Contains(c.Names, k.Name) {
-				kept = append(kept, k)
-				continue
-			}
-			if i == len(s.Checkpoints)-1 && !s.State.Done() && !c.Force {
-				return Result{}, inUse("without checkpoint %s, job %q would repeat stage %s from the beginning when it is resumed", k.Name, j.ID, s.Name)
-			}
-			files = append(files, k.Files...)
-		}
-		if len(kept) < len(s.Checkpoints) {
-			next := *s
-			next.Checkpoints, next.Index = kept, m.index
-			tableStages.put(m, &next)
-		}
-	}
-	if len(files) == 0 {
-		return Result{}, nil
-	}
-	m.deleted(api.DeletionCheckpoints, j.ID, j.Workspace, c.By, c.At, files)
-	return Result{Created: true}, nil
-}
-
-func (c FinishDeletion) apply(m *mutation) (Result, error) {
-	have := m.deletion(c.Deletion.Kind, c.Deletion.ID)
-	if have == nil || have.Index != c.Deletion.Index || !have.Pending {
-		return Result{}, nil
-	}
-	d := *have
-	d.Files, d.Bytes = c.Files+int64(len(d.Remove)), c.Bytes
-	for _, f := range d.Remove {
-		d.Bytes += f.Size
-	}
-	d.Pending, d.Remove, d.Index = false, nil, m.index
-	tableDeletions.put(m, &d)
-	return Result{Created: true}, nil
-}
-
-func (c ForgetDeletions) apply(m *mutation) (Result, error) {
-	for _, ref := range c.Deletions {
-		if d := m.deletion(ref.Kind, ref.ID); d != nil && d.Index == ref.Index && !d.Pending {
-			tableDeletions.remove(m, d)
-		}
-	}
-	return Result{}, nil
 }
 
 func (m *mutation) deletion(kind api.DeletionKind, id string) *Deletion {
@@ -282,84 +94,6 @@ func (m *mutation) unneeded(files []api.Artifact) []api.Artifact {
 	return slices.DeleteFunc(slices.Clone(files), func(f api.Artifact) bool { return needed[f.Key] })
 }
 
-// dependents returns the jobs to delete together with something, or a conflict.
-func (m *mutation) dependents(kind api.DeletionKind, id string, c Dependents) ([]*jobRow, error) {
-	var with, blocking []*jobRow
-	for _, j := range dependentsOf(m, kind, id) {
-		switch {
-		case !j.State.Terminal():
-			return nil, conflict("%s %q is used by job %s, which is %s: cancel it first", kind, id, j.ID, j.State)
-		case slices.Contains(c.Jobs, j.ID):
-			with = append(with, j)
-		case !c.Force:
-			blocking = append(blocking, j)
-		}
-	}
-	if len(blocking) > 0 {
-		return nil, inUse("%s %q is used by %s", kind, id, describeJobs(blocking))
-	}
-	return with, nil
-}
-
-// describeJobs lists jobs with their states.
-func describeJobs(jobs []*jobRow) string {
-	const most = 10
-	var names []string
-	for _, j := range jobs[:min(len(jobs), most)] {
-		name := fmt.Sprintf("%s (%s)", j.ID, j.State)
-		if j.Name != "" {
-			name = fmt.Sprintf("%s (%s, %s)", j.ID, truncate(j.Name), j.State)
-		}
-		names = append(names, name)
-	}
-	text := strings.Join(names, ", ")
-	if more := len(jobs) - most; more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
-	}
-	if len(jobs) == 1 {
-		return "job " + text
-	}
-	return fmt.Sprintf("%d jobs: %s", len(jobs), text)
-}
-
-// dependentsOf returns the jobs that use something, and the jobs that continue from these.
-func dependentsOf(txn source, kind api.DeletionKind, id string) []*jobRow {
-	jobs := tableJobs.all(txn)
-	var out []*jobRow
-	known := map[string]bool{}
-	add := func(uses func(*jobRow) bool) {
-		for _, j := range jobs {
-			if ended := j.Serves() && j.State.Terminal(); !ended && !known[j.ID] && uses(j) { // an ended deployment needs nothing
-				known[j.ID] = true
-				out = append(out, j)
-			}
-		}
-	}
-	switch kind {
-	case api.DeletionDataset:
-		add(func(j *jobRow) bool { return j.DatasetID == id })
-	case api.DeletionModel:
-		add(func(j *jobRow) bool { return j.Model == id && j.Base == nil })
-	case api.DeletionJob:
-		known[id] = true
-		add(func(j *jobRow) bool { return slices.Contains(j.Continues, id) })
-	}
-	for i := 0; i < len(out); i++ {
-		add(func(j *jobRow) bool { return slices.Contains(j.Continues, out[i].ID) })
-	}
-	return out
-}
-
-// Dependents returns the jobs that use a job, dataset or model, directly or indirectly. A job
-// uses another one if it continues to train the other's adapter.
-func (v View) Dependents(kind api.DeletionKind, id string) []api.Job {
-	var out []api.Job
-	for _, j := range dependentsOf(v.begin(), kind, id) {
-		out = append(out, j.Job)
-	}
-	return out
-}
-
 // Deletions returns the recorded deletions by kind and id.
 func (v View) Deletions() []Deletion { return tableDeletions.list(v) }
 
@@ -395,21 +129,47 @@ func (s *Store) AwaitDeletion(ctx context.Context, kind api.DeletionKind, id str
 	}
 }
 
-// pendingOn returns a conflict if files are being removed from the object store that a new model
-// needs.
-func (m *mutation) pendingOn(mod api.Model) error {
-	keys := map[string]bool{}
-	for _, f := range mod.Files {
-		keys[f.Key] = true
-	}
-	for _, d := range tableDeletions.all(m) {
-		if !d.Pending {
+// Removed is a job, dataset, model or node that no longer exists.
+type Removed struct {
+	Topic api.Topic
+	ID    string
+	Index uint64
+	// Workspace is empty if everybody may know of it.
+	Workspace string
+}
+
+// RemovedSince returns what was removed after an index, by index. Deletions are remembered for a
+// week.
+func (v View) RemovedSince(after uint64) []Removed {
+	txn := v.begin()
+	var out []Removed
+	for d := range tableDeletions.each(txn) {
+		if d.Index <= after {
 			continue
 		}
-		same := d.Kind == api.DeletionModel && d.ID == mod.Name
-		if same || slices.ContainsFunc(d.Remove, func(f api.Artifact) bool { return keys[f.Key] }) {
-			return conflict("files of model %q are being deleted: try again in a moment", mod.Name)
+		r := Removed{ID: d.ID, Index: d.Index, Workspace: d.Workspace}
+		if d.Kind != api.DeletionModel {
+			r.Workspace = HomeOf(d.Workspace)
+		}
+		gone := false
+		switch d.Kind { // a dataset or model may exist again
+		case api.DeletionJob:
+			r.Topic, gone = api.TopicJobs, tableJobs.get(txn, d.ID) == nil
+		case api.DeletionDataset:
+			r.Topic, gone = api.TopicDatasets, tableDatasets.get(txn, d.ID) == nil
+		case api.DeletionModel:
+			r.Topic, gone = api.TopicModels, tableModels.get(txn, d.ID) == nil
+		}
+		if gone {
+			out = append(out, r)
 		}
 	}
-	return nil
+	for r := range tableRevoked.each(txn) {
+		// The table also has tokens, whose ids are only letters and digits.
+		if r.Index > after && strings.ContainsAny(r.ID, "_-") && tableNodes.get(txn, r.ID) == nil {
+			out = append(out, Removed{Topic: api.TopicNodes, ID: r.ID, Index: r.Index})
+		}
+	}
+	slices.SortFunc(out, func(a, b Removed) int { return cmp.Compare(a.Index, b.Index) })
+	return out
 }

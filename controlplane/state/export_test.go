@@ -1,17 +1,17 @@
 package state
 
-// KindCount is how many kinds of commands a log may contain.
-var KindCount = len(codecs)
+import (
+	"maps"
+	"slices"
+)
 
-// EveryCommand returns an empty command of each kind.
-func EveryCommand() []Command {
-	var out []Command
-	for kind := range codecs {
-		c, err := codecs[kind].decode([]byte("{}"))
-		if err != nil {
-			panic(err)
-		}
-		out = append(out, c)
-	}
-	return out
-}
+// Kinds returns the kinds of all commands.
+func Kinds() []string { return slices.Sorted(maps.Keys(codecs)) }
+
+// Object returns what a command names in the audit log.
+func Object(c Command) string { return c.object() }
+
+// Unregistered is a command whose author forgot to register it.
+type Unregistered struct{ CancelJob }
+
+func (Unregistered) Kind() string { return "unregistered" }

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -19,7 +20,8 @@ import (
 // the next version gets its own directory.
 var update = flag.Bool("update", false, "write the golden files")
 
-// goldenCommands returns a log that has every kind of command.
+// goldenCommands returns a log that has every kind of command. It is the only list of examples that a
+// new command must join: the tests of random logs and of workspaces take their cases from it.
 func goldenCommands() []state.Command {
 	at := time.Date(2026, 11, 24, 12, 0, 0, 123456789, time.UTC)
 	const first, second, third, fourth = "job_01JD0000000000000000000001", "job_01JD0000000000000000000002", "job_01JD0000000000000000000003", "job_01JD0000000000000000000004"
@@ -152,6 +154,7 @@ func goldenCommands() []state.Command {
 		state.Attribute(anna, state.SetDrain{NodeID: "n1"}),
 		state.ArchiveAudit{Part: state.AuditPart{First: 1, Last: 2, From: at, Until: at, File: api.Artifact{Name: "1-2", Size: 3}}},
 	)
+	// Add new commands here, so that the entries above keep their indexes. Each must succeed.
 	return log
 }
 
@@ -177,13 +180,13 @@ func TestGoldenLogAndSnapshotOfVersion1(t *testing.T) {
 		c, _ := state.Decode(entry)
 		kinds[c.Kind()] = true
 	}
-	for _, c := range goldenCommands() {
-		if !kinds[c.Kind()] {
-			t.Errorf("no %s in the golden log", c.Kind())
+	for _, kind := range state.Kinds() {
+		if !kinds[kind] {
+			t.Errorf("the golden log has no %s: add one at the end of goldenCommands, and run this test with -update", kind)
 		}
 	}
-	if len(kinds) != state.KindCount {
-		t.Errorf("%d kinds in the golden log, want all %d", len(kinds), state.KindCount)
+	if !bytes.Equal(encoded(t, goldenCommands()), log) {
+		t.Error("goldenCommands no longer gives the golden log: if you have only added commands, run this test with -update")
 	}
 	var got bytes.Buffer
 	if err := s.WriteSnapshot(&got); err != nil {
@@ -220,25 +223,40 @@ func applied(t *testing.T, s *state.Store, index uint64, entry []byte) {
 	}
 }
 
-func writeGolden(t *testing.T, dir string) {
+// encoded returns the entries of commands, one per line.
+func encoded(t *testing.T, commands []state.Command) (log []byte) {
 	t.Helper()
-	s, _ := state.New()
-	var log, snapshot bytes.Buffer
-	for i, c := range goldenCommands() {
+	for _, c := range commands {
 		entry, err := state.Encode(c)
 		if err != nil {
 			t.Fatal(err)
 		}
-		applied(t, s, uint64(i+1), entry)
-		log.Write(append(entry, '\n'))
+		log = append(append(log, entry...), '\n')
 	}
+	return log
+}
+
+func TestACommandThatIsNotRegisteredNeverReachesTheLog(t *testing.T) {
+	if _, err := state.Encode(state.Unregistered{}); err == nil || !strings.Contains(err.Error(), "not registered") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func writeGolden(t *testing.T, dir string) {
+	t.Helper()
+	s, _ := state.New()
+	log := encoded(t, goldenCommands())
+	for i, entry := range bytes.Split(bytes.TrimSpace(log), []byte("\n")) {
+		applied(t, s, uint64(i+1), entry)
+	}
+	var snapshot bytes.Buffer
 	if err := s.WriteSnapshot(&snapshot); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	for name, data := range map[string][]byte{"log.jsonl": log.Bytes(), "snapshot.jsonl": snapshot.Bytes()} {
+	for name, data := range map[string][]byte{"log.jsonl": log, "snapshot.jsonl": snapshot.Bytes()} {
 		if err := os.WriteFile(filepath.Join(dir, name), data, 0o644); err != nil {
 			t.Fatal(err)
 		}

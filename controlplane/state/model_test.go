@@ -15,7 +15,7 @@ import (
 )
 
 // genCommand draws a command that is often valid: names come from small sets, and fences mostly
-// from those of existing attempts.
+// from those of existing attempts. A new command needs a case only if it affects stages and attempts.
 func genCommand(t *rapid.T, fences []uint64) state.Command {
 	at := time.Unix(1_700_000_000, 0).UTC().Add(time.Duration(rapid.IntRange(0, 100_000).Draw(t, "at")) * time.Second)
 	job := rapid.SampledFrom([]string{"j1", "j2", "j3"}).Draw(t, "job")
@@ -206,6 +206,23 @@ func transitionsAreLegal(t *rapid.T, list []state.Transition) {
 
 // Any log gives a valid state, and the same one if it is saved and restored at random points.
 func TestRandomLogsKeepTheInvariantsAndSurviveSnapshots(t *testing.T) {
+	t.Parallel()
+	checkLogs(t, nil, genCommand)
+}
+
+// Every kind of command is in the golden log, so this covers new ones without a case in genCommand. They
+// come in any order and any number of times, in a state that has some of what they refer to.
+func TestGoldenCommandsInAnyOrderKeepTheInvariantsAndSurviveSnapshots(t *testing.T) {
+	t.Parallel()
+	golden := goldenCommands()
+	checkLogs(t, golden, func(t *rapid.T, _ []uint64) state.Command {
+		// Not SampledFrom, which prefers the first ones.
+		return golden[rapid.Uint32().Draw(t, "command")*2654435761%uint32(len(golden))]
+	})
+}
+
+// checkLogs applies logs that begin with a part of start and continue with what next draws.
+func checkLogs(t *testing.T, start []state.Command, next func(t *rapid.T, fences []uint64) state.Command) {
 	rapid.Check(t, func(t *rapid.T) {
 		straight, err := state.New()
 		if err != nil {
@@ -214,8 +231,12 @@ func TestRandomLogsKeepTheInvariantsAndSurviveSnapshots(t *testing.T) {
 		restored, _ := state.New()
 		accepted := map[string]uint64{}
 		var fences []uint64
-		for index := uint64(1); index <= uint64(rapid.IntRange(1, 60).Draw(t, "length")); index++ {
-			c := genCommand(t, fences)
+		known := start[:len(start)-rapid.IntRange(0, len(start)).Draw(t, "left out")]
+		for i := range len(known) + rapid.IntRange(1, 60).Draw(t, "length") {
+			index, c := uint64(i+1), next(t, fences)
+			if i < len(known) {
+				c = known[i]
+			}
 			entry, err := state.Encode(c)
 			if err != nil {
 				t.Fatal(err)
@@ -232,6 +253,9 @@ func TestRandomLogsKeepTheInvariantsAndSurviveSnapshots(t *testing.T) {
 				if p.Fence != 0 {
 					fences = append(fences, p.Fence)
 				}
+			}
+			if i < len(known) {
+				continue
 			}
 			invariants(t, straight.At(), accepted)
 			if rapid.IntRange(0, 7).Draw(t, "snapshot") == 0 {

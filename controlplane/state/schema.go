@@ -2,7 +2,6 @@ package state
 
 import (
 	"strings"
-	"time"
 
 	"github.com/hashicorp/go-memdb"
 
@@ -154,20 +153,3 @@ const (
 	metaMinVersion = "min_version"
 	metaRestores   = "restores"
 )
-
-// Transition is a state change of a stage, or of the job if Stage is empty. Numbers
-// are consecutive per job, from 1.
-type Transition struct {
-	JobID   string    `json:"job_id"`
-	Number  uint64    `json:"number"`
-	Stage   string    `json:"stage,omitempty"`
-	From    string    `json:"from,omitempty"`
-	To      string    `json:"to"`
-	Attempt int       `json:"attempt,omitempty"`
-	Fence   uint64    `json:"fence,omitempty"`
-	NodeID  string    `json:"node,omitempty"`
-	Reason  string    `json:"reason,omitempty"`
-	Code    string    `json:"code,omitempty"`
-	At      time.Time `json:"at"`
-	Index   uint64    `json:"index"`
-}

@@ -56,15 +56,6 @@ func (v View) Sees(workspace string) bool {
 	return v.only == nil || workspace == "" || v.only[workspace]
 }
 
-// frozen returns a view whose methods all see the same state.
-func (v View) frozen() View {
-	txn := v.txn()
-	v.txn = func() *memdb.Txn { return txn }
-	return v
-}
-
-func (v View) begin() rows { return rows{v.txn(), v.only} }
-
 // HomeOf returns the workspace of a job or dataset from the name that it is stored with. Those of the
 // default workspace have none, because most were created before there were workspaces.
 func HomeOf(stored string) string { return cmp.Or(stored, api.DefaultWorkspace) }
@@ -150,4 +141,43 @@ func (s rows) node(n *api.Node) any {
 	out := *n
 	out.Workspaces = mine
 	return &out
+}
+
+// Permits returns an error if a command would change something that the view does not have: the same
+// one as for something that does not exist.
+func (v View) Permits(c Command) error {
+	if v.Whole() {
+		return nil
+	}
+	return c.within(v)
+}
+
+// hasWorkspace returns an error unless something may be added to a workspace in the view.
+func (v View) hasWorkspace(name string) error {
+	if v.Sees(name) {
+		return nil
+	}
+	return notFound("there is no workspace %q", name)
+}
+
+// has returns an error unless the view has these things, or knows that they were deleted.
+func (v View) has(kind api.DeletionKind, ids ...string) error {
+	for _, id := range ids {
+		if _, err := v.Deletion(kind, id); err == nil {
+			continue // the command itself says so
+		}
+		var err error
+		switch kind {
+		case api.DeletionDataset:
+			_, err = v.Dataset(id)
+		case api.DeletionModel:
+			_, err = v.Model(id)
+		default:
+			_, err = v.Job(id)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -3,6 +3,7 @@ package state_test
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -105,9 +106,19 @@ func TestCommandsCannotReachOtherWorkspaces(t *testing.T) {
 			t.Errorf("%s: %v", c.Kind(), err)
 		}
 	}
-	for _, c := range state.EveryCommand() {
-		if err := teal.Permits(c); err != nil && !errors.Is(err, state.ErrNotFound) {
-			t.Errorf("%v: add it there, or to the list of those that belong to the mesh", err)
+}
+
+// A command that names something of a workspace for the audit log must not pass as one of the mesh.
+func TestCommandsOfAWorkspaceAreRefusedOutsideIt(t *testing.T) {
+	outsider := newMesh(t).store.In()
+	for _, c := range goldenCommands() {
+		kind, _, _ := strings.Cut(state.Object(c), "/")
+		inWorkspace := slices.Contains([]string{"job", "dataset", "model", "workspace"}, kind)
+		if create, ok := c.(state.CreateModel); ok && create.Model.Workspace == "" {
+			inWorkspace = false // everybody's model
+		}
+		if err := outsider.Permits(c); errors.Is(err, state.ErrNotFound) != inWorkspace {
+			t.Errorf("%s changes %q, but its method within returns %v for somebody without a workspace", c.Kind(), state.Object(c), err)
 		}
 	}
 }

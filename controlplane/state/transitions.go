@@ -2,10 +2,26 @@ package state
 
 import (
 	"fmt"
+	"slices"
 	"time"
-
-	"github.com/tunemesh/tunemesh/api"
 )
+
+// Transition is a state change of a stage, or of the job if Stage is empty. Numbers
+// are consecutive per job, from 1.
+type Transition struct {
+	JobID   string    `json:"job_id"`
+	Number  uint64    `json:"number"`
+	Stage   string    `json:"stage,omitempty"`
+	From    string    `json:"from,omitempty"`
+	To      string    `json:"to"`
+	Attempt int       `json:"attempt,omitempty"`
+	Fence   uint64    `json:"fence,omitempty"`
+	NodeID  string    `json:"node,omitempty"`
+	Reason  string    `json:"reason,omitempty"`
+	Code    string    `json:"code,omitempty"`
+	At      time.Time `json:"at"`
+	Index   uint64    `json:"index"`
+}
 
 // MaxTransitions is the largest number of transitions kept per job. They are trimmed
 // when the job ends, and 64 stages with 20 attempts make only 2,600. The limit matters
@@ -32,38 +48,82 @@ func (m *mutation) record(t Transition) {
 	}
 }
 
-// move changes the state of a stage and stores it. s must be a copy of the row.
-func (m *mutation) move(s *stageRow, next api.StageState, reason, code string, at time.Time) error {
-	if !s.State.CanBecome(next) {
-		return fmt.Errorf("stage %s/%s cannot become %s from %s", s.JobID, s.Name, next, s.State)
+// truncate limits texts from users before they are stored in many rows.
+func truncate(s string) string {
+	const limit = 512
+	if len(s) <= limit {
+		return s
 	}
-	t := Transition{JobID: s.JobID, Stage: s.Name, From: string(s.State), To: string(next),
-		Attempt: s.Attempt, Fence: s.Fence, NodeID: s.NodeID, Reason: reason, Code: code, At: at}
-	s.State, s.Index = next, m.index
-	tableStages.put(m, s)
-	m.record(t)
-	return nil
+	r := []rune(s[:limit])
+	for len(r) > 0 && r[len(r)-1] == '\uFFFD' {
+		r = r[:len(r)-1]
+	}
+	return string(slices.Clip(r)) + "…"
 }
 
-// moveJob changes the state of a job. It does nothing if the job has that state.
-func (m *mutation) moveJob(id string, next api.JobState, reason string, at time.Time) error {
-	have, err := m.job(id)
-	if err != nil || have.State == next {
-		return err
-	}
-	j := *have
-	from := j.State
-	j.State, j.Reason, j.Index = next, truncate(reason), m.index
-	switch next {
-	case api.JobRunning:
-		j.Reason, j.FinishedAt = "", nil
-		if j.StartedAt == nil {
-			j.StartedAt = &at
+// Transitions returns a job's transitions with numbers above after.
+func (v View) Transitions(jobID string, after uint64) []Transition {
+	var out []Transition
+	for t := range tableTransitions.upFrom(v, jobID, after+1) {
+		if t.JobID != jobID {
+			break
 		}
-	case api.JobSucceeded, api.JobFailed, api.JobCancelled:
-		j.FinishedAt = &at
+		out = append(out, *t)
 	}
-	tableJobs.put(m, &j)
-	m.record(Transition{JobID: id, From: string(from), To: string(next), Reason: reason, At: at})
-	return nil
+	return out
+}
+
+// LastTransition returns the number of a job's newest transition, 0 for an unknown job.
+func (v View) LastTransition(jobID string) uint64 {
+	if r := tableJobs.get(v, jobID); r != nil {
+		return r.LastTransition
+	}
+	return 0
+}
+
+// Backlog describes a job that has transitions which are not trimmed yet.
+type Backlog struct {
+	JobID string
+	// Last is the number of the newest transition.
+	Last     uint64
+	Terminal bool
+}
+
+func (j *jobRow) backlog() Backlog {
+	return Backlog{JobID: j.ID, Last: j.LastTransition, Terminal: j.State.Terminal()}
+}
+
+// Backlog returns a job's backlog. ok is false if there is none.
+func (v View) Backlog(jobID string) (b Backlog, ok bool) {
+	txn := v.begin()
+	j := tableJobs.get(txn, jobID)
+	if j == nil {
+		return Backlog{}, false
+	}
+	return j.backlog(), first(tableTransitions.each(txn, jobID)) != nil
+}
+
+// BacklogsSince returns the backlogs of jobs that changed after an index, by index.
+func (v View) BacklogsSince(after uint64) []Backlog {
+	txn := v.begin()
+	var out []Backlog
+	for j := range jobsByChange.upFrom(txn, after+1) {
+		if first(tableTransitions.each(txn, j.ID)) != nil {
+			out = append(out, j.backlog())
+		}
+	}
+	return out
+}
+
+// TransitionBacklogs returns the backlogs of all jobs, by job id.
+func (v View) TransitionBacklogs() []Backlog {
+	txn := v.begin()
+	var out []Backlog
+	// The key JOB\x01 follows all keys of a job, which start with its id and a zero byte.
+	for t := first(tableTransitions.each(txn)); t != nil; t = first(tableTransitions.upFrom(txn, t.JobID+"\x01")) {
+		if j := tableJobs.get(txn, t.JobID); j != nil {
+			out = append(out, j.backlog())
+		}
+	}
+	return out
 }

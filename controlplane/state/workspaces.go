@@ -2,129 +2,29 @@ package state
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/internal/human"
 )
 
-// PutWorkspace creates a workspace or changes its quota. Creating one that exists is a conflict.
-type PutWorkspace struct {
-	Name   string    `json:"name"`
-	Quota  api.Quota `json:"quota,omitzero"`
-	Create bool      `json:"create,omitempty"`
-	At     time.Time `json:"at"`
+// Workspace returns a workspace. The default one always exists.
+func (v View) Workspace(name string) (api.Workspace, error) {
+	if r := tableWorkspaces.get(v, name); r != nil {
+		return *r, nil
+	}
+	if name == api.DefaultWorkspace && v.Sees(name) {
+		return api.Workspace{Name: name, Members: []api.Member{}}, nil
+	}
+	return api.Workspace{}, notFound("there is no workspace %q", name)
 }
 
-// SetMember adds a user to a workspace, or changes the role. An empty role removes the user.
-type SetMember struct {
-	Workspace string         `json:"workspace"`
-	UserID    string         `json:"user_id"`
-	Role      api.MemberRole `json:"role,omitempty"`
-	At        time.Time      `json:"at"`
-}
-
-// DeleteWorkspace deletes an empty workspace, and revokes the tokens that are limited to it.
-type DeleteWorkspace struct {
-	Name string `json:"name"`
-}
-
-// SetNodeWorkspaces limits a node to the jobs of some workspaces. Without any, it runs all jobs.
-type SetNodeWorkspaces struct {
-	NodeID     string   `json:"node_id"`
-	Workspaces []string `json:"workspaces,omitempty"`
-}
-
-// Kinds of commands, as recorded in the log.
-
-func (PutWorkspace) Kind() string { return "put_workspace" }
-
-func (SetMember) Kind() string { return "set_member" }
-
-func (DeleteWorkspace) Kind() string { return "delete_workspace" }
-
-func (SetNodeWorkspaces) Kind() string { return "set_node_workspaces" }
-
-func (c PutWorkspace) apply(m *mutation) (Result, error) {
-	if err := checkID("name", c.Name); err != nil {
-		return Result{}, err
+// Workspaces returns the workspaces by name.
+func (v View) Workspaces() []api.Workspace {
+	list := tableWorkspaces.list(v)
+	if !v.Sees(api.DefaultWorkspace) || slices.ContainsFunc(list, func(w api.Workspace) bool { return w.Name == api.DefaultWorkspace }) {
+		return list
 	}
-	w, err := m.view().Workspace(c.Name)
-	switch {
-	case err == nil && c.Create:
-		return Result{}, conflict("there is already a workspace %q", c.Name)
-	case err != nil && !c.Create:
-		return Result{}, err
-	case err != nil:
-		w = api.Workspace{Name: c.Name, Members: []api.Member{}}
-	}
-	w.Quota = c.Quota
-	m.putWorkspace(w, c.At)
-	return Result{Created: c.Create}, nil
-}
-
-// putWorkspace stores a changed workspace. The default one has no row until then.
-func (m *mutation) putWorkspace(w api.Workspace, at time.Time) {
-	if w.CreatedAt.IsZero() {
-		w.CreatedAt = at
-	}
-	w.Index = m.index
-	tableWorkspaces.put(m, &w)
-}
-
-func (c SetMember) apply(m *mutation) (Result, error) {
-	w, err := m.view().Workspace(c.Workspace)
-	if err != nil {
-		return Result{}, err
-	}
-	isNew := !slices.ContainsFunc(w.Members, func(member api.Member) bool { return member.UserID == c.UserID })
-	if isNew && c.Role == "" {
-		return Result{}, notFound("user %q is not a member of workspace %q", c.UserID, c.Workspace)
-	}
-	if err := checkID("user_id", c.UserID); err != nil {
-		return Result{}, err
-	}
-	w.Members = withRole(w.Members, c.UserID, c.Role)
-	m.putWorkspace(w, c.At)
-	return Result{Created: isNew}, nil
-}
-
-func (c DeleteWorkspace) apply(m *mutation) (Result, error) {
-	w, err := m.view().Workspace(c.Name)
-	if err != nil {
-		return Result{}, err
-	}
-	if c.Name == api.DefaultWorkspace {
-		return Result{}, conflict("the workspace %s cannot be deleted", c.Name)
-	}
-	if content := m.view().In(c.Name).contents(); content != "" {
-		return Result{}, conflict("workspace %q is not empty: it has %s", c.Name, content)
-	}
-	for _, n := range tableNodes.all(m) {
-		if slices.Contains(n.Workspaces, c.Name) {
-			return Result{}, conflict("node %s is limited to workspace %q: change that first", n.Name, c.Name)
-		}
-	}
-	m.revokeAmong(tableTokens.all(m), func(t *api.Token) bool { return t.Workspace == c.Name })
-	tableGPUTime.removeAll(m, c.Name)
-	tableWorkspaces.remove(m, &w)
-	return Result{}, nil
-}
-
-// contents names what belongs to the only workspace of a view, or returns "" if it is empty.
-func (v View) contents() string {
-	var parts []string
-	count := func(n int, what string) {
-		if n > 0 {
-			parts = append(parts, human.Plural(n, what))
-		}
-	}
-	c := v.Content()
-	count(c.Jobs, "job")
-	count(c.Datasets, "dataset")
-	count(c.Models, "model")
-	return strings.Join(parts, ", ")
+	return append([]api.Workspace{{Name: api.DefaultWorkspace, Members: []api.Member{}}}, list...)
 }
 
 // Content counts what belongs to the workspaces of a view.
@@ -139,24 +39,53 @@ func (v View) Content() api.WorkspaceContent {
 	return out
 }
 
-func (c SetNodeWorkspaces) apply(m *mutation) (Result, error) {
-	n, err := tableNodes.find(m, c.NodeID)
-	if err != nil {
-		return Result{}, err
-	}
-	for _, w := range c.Workspaces {
-		if _, err := m.view().Workspace(w); err != nil {
-			return Result{}, invalid("workspaces", "names %q, which does not exist", w)
+// Memberships returns the workspaces of a user, by name.
+func (v View) Memberships(userID string) []api.Membership {
+	var out []api.Membership
+	for w := range tableWorkspaces.each(v) {
+		for _, member := range w.Members {
+			if member.UserID == userID {
+				out = append(out, api.Membership{Workspace: w.Name, Role: member.Role})
+			}
 		}
 	}
-	if !slices.Equal(n.Workspaces, c.Workspaces) {
-		n.Workspaces, n.Index = c.Workspaces, m.index
-		tableNodes.put(m, &n)
-	}
-	return Result{}, nil
+	return out
 }
 
-// mayRun reports whether a node runs jobs of a workspace.
-func mayRun(n *api.Node, workspace string) bool {
-	return len(n.Workspaces) == 0 || slices.Contains(n.Workspaces, workspace)
+// putWorkspace stores a changed workspace. The default one has no row until then.
+func (m *mutation) putWorkspace(w api.Workspace, at time.Time) {
+	if w.CreatedAt.IsZero() {
+		w.CreatedAt = at
+	}
+	w.Index = m.index
+	tableWorkspaces.put(m, &w)
+}
+
+// setMemberships replaces the roles of a user in some workspaces. An empty role ends the membership.
+func (m *mutation) setMemberships(userID string, list []api.Membership) error {
+	for _, change := range list {
+		w, err := m.view().Workspace(change.Workspace)
+		if err != nil {
+			return err
+		}
+		w.Members, w.Index = withRole(w.Members, userID, change.Role), m.index
+		tableWorkspaces.put(m, &w)
+	}
+	return nil
+}
+
+// withRole returns a copy of a workspace's members in which a user has a role. An empty role removes
+// the user.
+func withRole(members []api.Member, userID string, role api.MemberRole) []api.Member {
+	members = slices.Clone(members)
+	at := slices.IndexFunc(members, func(m api.Member) bool { return m.UserID == userID })
+	switch {
+	case at < 0 && role != "":
+		return append(members, api.Member{UserID: userID, Role: role})
+	case at >= 0 && role == "":
+		return slices.Delete(members, at, at+1)
+	case at >= 0:
+		members[at].Role = role
+	}
+	return members
 }

@@ -21,24 +21,11 @@ type Label struct {
 	Value *string `json:"value,omitempty"`
 }
 
-// Kind is the command's kind, as recorded in the log.
-func (Describe) Kind() string { return "describe" }
+func init() { register[Describe](protocol{version: 1, since: 1}) }
 
-// submitted has what a job was submitted with, if it was changed since. A repeated submission is
-// compared with it.
-type submitted struct {
-	Name   string            `json:"name,omitempty"`
-	Labels map[string]string `json:"labels,omitempty"`
-}
-
-// spec returns the spec with which a job was submitted.
-func (j *jobRow) spec() api.JobSpec {
-	spec := j.JobSpec
-	if j.Submitted != nil {
-		spec.Name, spec.Labels = j.Submitted.Name, j.Submitted.Labels
-	}
-	return spec
-}
+func (Describe) Kind() string          { return "describe" }
+func (c Describe) object() string      { return string(c.Of) + "/" + c.ID }
+func (c Describe) within(v View) error { return v.has(c.Of, c.ID) }
 
 func (c Describe) apply(m *mutation) (Result, error) {
 	switch c.Of {
@@ -80,12 +67,4 @@ func (c Describe) apply(m *mutation) (Result, error) {
 		return Result{}, invalid("of", "is %q: want job, dataset or model", c.Of)
 	}
 	return Result{}, nil
-}
-
-// valueOr returns what an optional field of a command says, or the present value if it is nil.
-func valueOr[T any](field *T, present T) T {
-	if field == nil {
-		return present
-	}
-	return *field
 }

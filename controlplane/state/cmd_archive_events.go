@@ -14,12 +14,11 @@ type ArchiveEvents struct {
 	Part  api.EventArchive `json:"part"`
 }
 
-// Kind implements Command.
-func (ArchiveEvents) Kind() string { return "archive_events" }
+func init() { register[ArchiveEvents](protocol{version: 1, since: 1}) }
 
-// maxArchives is the largest number of parts per job. A job gets one each time it ends,
-// and more for late lines.
-const maxArchives = 1000
+func (ArchiveEvents) Kind() string      { return "archive_events" }
+func (ArchiveEvents) object() string    { return "" }
+func (ArchiveEvents) within(View) error { return nil }
 
 func (c ArchiveEvents) apply(m *mutation) (Result, error) {
 	have, err := m.job(c.JobID)
@@ -50,19 +49,28 @@ func (c ArchiveEvents) apply(m *mutation) (Result, error) {
 	return Result{Created: true}, nil
 }
 
-// EventArchives returns the parts of a job's events that are in the object store, oldest
-// first. It returns none for an unknown job.
-func (v View) EventArchives(jobID string) []api.EventArchive {
-	if r := tableJobs.get(v, jobID); r != nil {
-		return r.Archives
-	}
-	return nil
+// maxArchives is the largest number of parts per job. A job gets one each time it ends,
+// and more for late lines.
+const maxArchives = 1000
+
+// TrimTransitions removes transitions that are in the event log.
+type TrimTransitions struct {
+	JobID string `json:"job_id"`
+	// Upto is the number of the last transition to remove.
+	Upto uint64 `json:"upto"`
 }
 
-// LastTransition returns the number of a job's newest transition, 0 for an unknown job.
-func (v View) LastTransition(jobID string) uint64 {
-	if r := tableJobs.get(v, jobID); r != nil {
-		return r.LastTransition
+func init() { register[TrimTransitions](protocol{version: 1, since: 1}) }
+
+func (TrimTransitions) Kind() string      { return "trim_transitions" }
+func (TrimTransitions) object() string    { return "" }
+func (TrimTransitions) within(View) error { return nil }
+
+func (c TrimTransitions) apply(m *mutation) (Result, error) {
+	for _, t := range tableTransitions.all(m, c.JobID) {
+		if t.Number <= c.Upto {
+			tableTransitions.remove(m, t)
+		}
 	}
-	return 0
+	return Result{}, nil
 }

@@ -2,34 +2,12 @@ package state
 
 import "bytes"
 
-// gossipKeySize is the key size of AES-256 in bytes.
-const gossipKeySize = 32
-
-// GossipKeys are the current gossip keys. Members encrypt with Primary and accept all
-// of them. Except during a rotation there is only the primary key.
-//
-// A rotation from key A to key B has three steps:
-//
-//	           Primary  Coming  Going
-//	(before)   A
-//	add B      A        B
-//	use B      B                A
-//	remove A   B
-type GossipKeys struct {
-	Primary []byte `json:"primary"`
-	Coming  []byte `json:"coming,omitempty"`
-	Going   []byte `json:"going,omitempty"`
-}
-
-// All returns the keys, the primary one first.
-func (k GossipKeys) All() [][]byte {
-	var out [][]byte
-	for _, key := range [][]byte{k.Primary, k.Coming, k.Going} {
-		if len(key) > 0 {
-			out = append(out, key)
-		}
-	}
-	return out
+// ChangeGossipKey does one step of a rotation: it adds a key that all members accept,
+// makes it the primary one, or removes the previous key. Repeating a step changes
+// nothing; a step out of order is a conflict.
+type ChangeGossipKey struct {
+	Step KeyStep `json:"step"`
+	Key  []byte  `json:"key"`
 }
 
 // KeyStep is a step of the rotation of the gossip key.
@@ -43,16 +21,14 @@ const (
 	RemoveKey KeyStep = "remove"
 )
 
-// ChangeGossipKey does one step of a rotation: it adds a key that all members accept,
-// makes it the primary one, or removes the previous key. Repeating a step changes
-// nothing; a step out of order is a conflict.
-type ChangeGossipKey struct {
-	Step KeyStep `json:"step"`
-	Key  []byte  `json:"key"`
-}
+// gossipKeySize is the key size of AES-256 in bytes.
+const gossipKeySize = 32
 
-// Kind is the command's name in the log.
-func (ChangeGossipKey) Kind() string { return "change_gossip_key" }
+func init() { register[ChangeGossipKey](protocol{version: 1, since: 1}) }
+
+func (ChangeGossipKey) Kind() string      { return "change_gossip_key" }
+func (ChangeGossipKey) object() string    { return "cluster/gossip-key" }
+func (ChangeGossipKey) within(View) error { return nil }
 
 func (c ChangeGossipKey) apply(m *mutation) (Result, error) {
 	if len(c.Key) != gossipKeySize {
@@ -94,13 +70,4 @@ func (c ChangeGossipKey) apply(m *mutation) (Result, error) {
 	row.Gossip = &next
 	tableCluster.put(m, &row)
 	return Result{}, nil
-}
-
-// GossipKeys returns the current gossip keys. There are none before there is a keyring.
-func (v View) GossipKeys() GossipKeys {
-	r := v.cluster()
-	if r.Gossip == nil { // until the first rotation
-		return GossipKeys{Primary: r.Keyring.GossipKey}
-	}
-	return *r.Gossip
 }

@@ -6,52 +6,15 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 )
 
-func (c CreateModel) apply(m *mutation) (Result, error) {
-	mod := c.Model
-	if err := checkID("name", mod.Name); err != nil {
-		return Result{}, err
-	}
-	if have := tableModels.get(m, mod.Name); have != nil {
-		if have.SHA256 == mod.SHA256 {
-			if c.Amend {
-				m.amend(*have, mod)
-			}
-			return Result{}, nil
-		}
-		if !c.Replace {
-			return Result{}, conflict("model %q already exists with other files", mod.Name)
-		}
-		m.keepBase(*have)
-	}
-	if err := m.pendingOn(mod); err != nil {
-		return Result{}, err
-	}
-	mod.Index = m.index
-	tableModels.put(m, &mod)
-	return Result{Created: true}, nil
+// Datasets returns the datasets, newest first.
+func (v View) Datasets() []api.Dataset {
+	list := tableDatasets.list(v)
+	slices.SortStableFunc(list, func(a, b api.Dataset) int { return b.CreatedAt.Compare(a.CreatedAt) })
+	return list
 }
 
-// amend updates the description of a model.
-func (m *mutation) amend(have, with api.Model) {
-	n := have
-	n.Architecture, n.Parameters, n.License, n.Bundled, n.Source = with.Architecture, with.Parameters, with.License, with.Bundled, with.Source
-	if !sameJSON(n, have) {
-		n.Index = m.index
-		tableModels.put(m, &n)
-	}
-}
-
-// keepBase stores the files of a replaced model in the jobs that may still need them.
-// These include failed and cancelled jobs, since they can be resumed.
-func (m *mutation) keepBase(old api.Model) {
-	for _, j := range tableJobs.all(m) {
-		if j.Model == old.Name && j.State != api.JobSucceeded && j.Base == nil {
-			n := *j
-			n.Base = old.Files
-			tableJobs.put(m, &n)
-		}
-	}
-}
+// Dataset returns a dataset.
+func (v View) Dataset(id string) (api.Dataset, error) { return tableDatasets.find(v, id) }
 
 // Models returns the base models by name.
 func (v View) Models() []api.Model { return tableModels.list(v) }

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
@@ -20,8 +22,17 @@ type OpenSession struct {
 	At          time.Time `json:"at"`
 }
 
-// Kind returns the name of the command in the log.
-func (OpenSession) Kind() string { return "open_session" }
+func init() { register[OpenSession](protocol{version: 1, since: 1}) }
+
+func (OpenSession) Kind() string      { return "open_session" }
+func (c OpenSession) object() string  { return "session/" + c.Session.ID }
+func (OpenSession) within(View) error { return nil }
+
+// audit leaves the name as it is: that of the session is only what the program calls itself.
+func (c OpenSession) audit(e *api.AuditEvent) bool {
+	e.UserID, e.TokenID = c.Session.UserID, c.Session.Parent
+	return true
+}
 
 func (c OpenSession) apply(m *mutation) (Result, error) {
 	s := c.Session
@@ -64,4 +75,10 @@ func (m *mutation) forgetSessions(now time.Time) {
 			tableTokens.remove(m, t)
 		}
 	}
+}
+
+// Credentials identifies an e-mail address together with a password hash, for OpenSession.
+func Credentials(email, passwordHash string) string {
+	sum := sha256.Sum256([]byte(email + "\x00" + passwordHash))
+	return hex.EncodeToString(sum[:])
 }
