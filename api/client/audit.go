@@ -3,8 +3,6 @@ package client
 import (
 	"context"
 	"net/http"
-	"net/url"
-	"strconv"
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
@@ -19,12 +17,7 @@ type AuditQuery struct {
 
 // Audit calls fn for each entry of the audit log until fn returns false.
 func (c *Client) Audit(ctx context.Context, q AuditQuery, fn func(api.AuditEntry) bool) error {
-	query := url.Values{"limit": {strconv.Itoa(1000)}}
-	for name, value := range map[string]string{"actor": q.Actor, "action": q.Action, "object": q.Object} {
-		if value != "" {
-			query.Set(name, value)
-		}
-	}
+	query := params("limit", 1000, "actor", q.Actor, "action", q.Action, "object", q.Object)
 	for name, at := range map[string]time.Time{"since": q.Since, "until": q.Until} {
 		if !at.IsZero() {
 			query.Set(name, at.Format(time.RFC3339))
@@ -33,19 +26,12 @@ func (c *Client) Audit(ctx context.Context, q AuditQuery, fn func(api.AuditEntry
 	if q.Oldest {
 		query.Set("sort", "seq")
 	}
-	for {
-		var p page[api.AuditEntry]
-		if err := c.do(ctx, call{method: http.MethodGet, path: "/api/v1/audit", query: query}, &p); err != nil {
-			return err
-		}
+	return pages(ctx, c, call{method: http.MethodGet, path: "/api/v1/audit", query: query}, func(p page[api.AuditEntry]) string {
 		for _, e := range p.Items {
 			if !fn(e) {
-				return nil
+				return ""
 			}
 		}
-		if p.Next == "" {
-			return nil
-		}
-		query.Set("cursor", p.Next)
-	}
+		return p.Next
+	})
 }

@@ -4,14 +4,12 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"net/url"
-	"strings"
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
 )
 
-// Status returns the status of the mesh. Any server can answer.
+// Status returns the status of the mesh. Any server can respond.
 func (c *Client) Status(ctx context.Context) (api.Status, error) {
 	return get[api.Status](ctx, c, api.PathStatus)
 }
@@ -29,9 +27,7 @@ func (c *Client) Backups(ctx context.Context) (api.Backups, error) {
 
 // MakeBackup backs up the control plane's state now.
 func (c *Client) MakeBackup(ctx context.Context) (api.Backup, error) {
-	var out api.Backup
-	err := c.do(ctx, call{method: http.MethodPost, path: api.PathBackups, once: true, timeout: 30 * time.Minute}, &out)
-	return out, err
+	return fetch[api.Backup](ctx, c, call{method: http.MethodPost, path: api.PathBackups, once: true, timeout: 30 * time.Minute})
 }
 
 // BackupSchedule returns the schedule of the backups, and whether it works.
@@ -41,24 +37,17 @@ func (c *Client) BackupSchedule(ctx context.Context) (api.BackupStatus, error) {
 
 // ChangeBackupSchedule changes the schedule of the backups.
 func (c *Client) ChangeBackupSchedule(ctx context.Context, change api.BackupScheduleChange) (api.BackupStatus, error) {
-	var out api.BackupStatus
-	err := c.do(ctx, call{method: http.MethodPatch, path: api.PathBackupSchedule, body: change}, &out)
-	return out, err
+	return patch[api.BackupStatus](ctx, c, api.PathBackupSchedule, change)
 }
 
 // MissingFiles returns those of the files that are not in the object store.
 func (c *Client) MissingFiles(ctx context.Context, files []api.Artifact) ([]api.Artifact, error) {
-	var out api.StoredFiles
-	err := c.do(ctx, call{method: http.MethodPost, path: api.PathStoredFiles, body: api.StoredFiles{Files: files}}, &out)
+	out, err := post[api.StoredFiles](ctx, c, api.PathStoredFiles, api.StoredFiles{Files: files})
 	return out.Files, err
 }
 
 // DownloadBackup writes an encrypted backup to w. With unverified, the servers do not check whether
 // this cluster made it.
 func (c *Client) DownloadBackup(ctx context.Context, name string, unverified bool, w io.Writer) error {
-	query := url.Values{}
-	if unverified {
-		query.Set("unverified", "true")
-	}
-	return c.download(ctx, strings.Replace(api.PathBackup, "{name}", esc(name), 1), query, w)
+	return c.download(ctx, api.PathBackups+"/"+esc(name), params("unverified", unverified), w)
 }

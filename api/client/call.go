@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -26,103 +27,100 @@ type call struct {
 	method string
 	path   string
 	query  url.Values
-	body   any // encoded as JSON
+	header map[string]string
+	body   any       // encoded as JSON
+	raw    io.Reader // sent as it is, instead of body
+	size   int64     // of raw in bytes, if it is known
 	// once allows a retry only if the server certainly did nothing.
 	once     bool
-	timeout  time.Duration // of one try; 0 for Client.callTimeout
+	noRetry  bool
+	timeout  time.Duration // of one try; 0 for Client.callTimeout. Streams have none.
 	compress bool          // compress a large body
-	key      string        // Idempotency-Key
 }
 
 // do sends a request, retries it if that is safe, and decodes the response into out, unless out
 // is nil.
 func (c *Client) do(ctx context.Context, k call, out any) error {
-	var payload []byte
-	if k.body != nil {
-		var err error
-		if payload, err = json.Marshal(k.body); err != nil {
-			return wrap(k.method, k.path, fmt.Errorf("encode request: %w", err))
-		}
+	return c.retry(ctx, k, func() *tryError {
+		ctx, cancel := context.WithTimeout(ctx, cmp.Or(k.timeout, c.callTimeout))
+		defer cancel()
+		return c.try(ctx, k, func(resp *http.Response) *tryError { return decode(resp, out) })
+	})
+}
+
+// stream sends a request and passes the body of the response to read, which may take any time. It does
+// not retry once the response has begun.
+func (c *Client) stream(ctx context.Context, k call, read func(io.Reader) error) error {
+	return c.retry(ctx, k, func() *tryError {
+		return c.try(ctx, k, func(resp *http.Response) *tryError {
+			if err := read(resp.Body); err != nil {
+				return &tryError{err: err}
+			}
+			return nil
+		})
+	})
+}
+
+// download writes a response to w.
+func (c *Client) download(ctx context.Context, path string, query url.Values, w io.Writer) error {
+	return c.stream(ctx, call{method: http.MethodGet, path: path, query: query}, func(body io.Reader) error {
+		_, err := io.Copy(w, body)
+		return err
+	})
+}
+
+// retry calls try until it succeeds, or until another try would be useless or unsafe.
+func (c *Client) retry(ctx context.Context, k call, try func() *tryError) error {
+	retries := c.retries
+	if k.noRetry {
+		retries = 0
 	}
 	started := time.Now()
 	var leaderless error
 	for n := 0; ; n++ {
-		failure := c.try(ctx, k, payload, out)
+		failure := try()
 		if failure == nil {
 			return nil
 		}
+		p, responded := errors.AsType[*api.Problem](failure.err)
 		// That one server knows no leader says more than that another one is down.
 		if failure.leaderless {
 			leaderless = failure.err
-		} else if _, answered := problemOf(failure.err); leaderless != nil && failure.refused && !answered {
+		} else if leaderless != nil && failure.refused && !responded {
 			failure.err = leaderless
 		}
 		// An election takes one to two seconds. To continue soon after it, wait often for a
 		// short time instead of backing off, and do not count these retries.
-		if failure.leaderless && c.retries > 0 && ctx.Err() == nil && time.Since(started) < electionTime {
-			if sleep(ctx, 1, 0) == nil {
-				n--
-				continue
-			}
+		if failure.leaderless && retries > 0 && ctx.Err() == nil && time.Since(started) < electionTime && backOff(ctx, 1, 0) == nil {
+			n--
+			continue
 		}
-		if ctx.Err() != nil || !failure.retry || n >= c.retries || (k.once && !failure.refused) {
-			return wrap(k.method, k.path, failure.err)
+		if ctx.Err() != nil || !failure.retry || n >= retries || (k.once && !failure.refused) {
+			return k.wrap(failure.err)
 		}
-		if p, ok := problemOf(failure.err); ok && p.Status == http.StatusTooManyRequests && failure.retryAfter >= noticeable && c.waiting != nil {
+		if responded && p.Status == http.StatusTooManyRequests && failure.retryAfter >= noticeable && c.waiting != nil {
 			c.waiting(p, failure.retryAfter)
 		}
-		if sleep(ctx, n+1, failure.retryAfter) != nil {
-			return wrap(k.method, k.path, failure.err)
+		if backOff(ctx, n+1, failure.retryAfter) != nil {
+			return k.wrap(failure.err)
 		}
 	}
 }
 
-func (c *Client) try(ctx context.Context, k call, payload []byte, out any) *tryError {
-	timeout := k.timeout
-	if timeout == 0 {
-		timeout = c.callTimeout
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	var body io.Reader
-	if payload != nil {
-		body = bytes.NewReader(payload)
-	}
-	compressed := k.compress && len(payload) >= compressFrom
-	if compressed {
-		body = bytes.NewReader(compress(payload))
-	}
-	req, err := c.request(ctx, k.method, k.path, k.query, body)
+func (k call) wrap(err error) error { return &CallError{k.method + " " + k.path, err} }
+
+// try sends a request once, and passes a response with the status 2xx to read.
+func (c *Client) try(ctx context.Context, k call, read func(*http.Response) *tryError) *tryError {
+	req, err := c.request(ctx, k)
 	if err != nil {
 		return &tryError{err: err, refused: true}
-	}
-	if payload != nil {
-		req.Header.Set("Content-Type", "application/json")
-	}
-	if compressed {
-		req.Header.Set("Content-Encoding", "zstd")
-	}
-	if k.key != "" {
-		req.Header.Set("Idempotency-Key", k.key)
 	}
 	resp, failure := c.send(req)
 	if failure != nil {
 		return failure
 	}
 	defer resp.Body.Close()
-	return decode(resp, out)
-}
-
-// tryJSON sends a request once, without retries.
-func (c *Client) tryJSON(ctx context.Context, k call, out any) *tryError {
-	var payload []byte
-	if k.body != nil {
-		var err error
-		if payload, err = json.Marshal(k.body); err != nil {
-			return &tryError{err: fmt.Errorf("encode request: %w", err), refused: true}
-		}
-	}
-	return c.try(ctx, k, payload, out)
+	return read(resp)
 }
 
 // decode reads a response into out. If out is nil, it discards the response.
@@ -148,22 +146,40 @@ func decode(resp *http.Response, out any) *tryError {
 }
 
 // request creates a request to the current server.
-func (c *Client) request(ctx context.Context, method, path string, query url.Values, body io.Reader) (*http.Request, error) {
+func (c *Client) request(ctx context.Context, k call) (*http.Request, error) {
 	base, err := c.server()
 	if err != nil {
 		return nil, err
 	}
 	c.renewEarly(ctx)
-	target := base + path
-	if len(query) > 0 {
-		target += "?" + query.Encode()
+	target := base + k.path
+	if len(k.query) > 0 {
+		target += "?" + k.query.Encode()
 	}
-	req, err := http.NewRequestWithContext(ctx, method, target, body)
+	header := http.Header{"User-Agent": {c.userAgent}, "Accept": {"application/json"}}
+	body := k.raw
+	if k.body != nil {
+		payload, err := json.Marshal(k.body)
+		if err != nil {
+			return nil, fmt.Errorf("encode request: %w", err)
+		}
+		header.Set("Content-Type", "application/json")
+		if k.compress && len(payload) >= compressFrom {
+			payload = compress(payload)
+			header.Set("Content-Encoding", "zstd")
+		}
+		body = bytes.NewReader(payload)
+	}
+	req, err := http.NewRequestWithContext(ctx, k.method, target, body)
 	if err != nil {
 		return nil, fmt.Errorf("client: request to %q: %w", base, err)
 	}
-	req.Header.Set("User-Agent", c.userAgent)
-	req.Header.Set("Accept", "application/json")
+	if req.Header = header; k.size > 0 {
+		req.ContentLength = k.size
+	}
+	for name, value := range k.header {
+		req.Header.Set(name, value)
+	}
 	if c.device != "" {
 		req.Header.Set(api.DeviceHeader, c.device)
 	}
@@ -184,9 +200,10 @@ func (c *Client) send(req *http.Request) (*http.Response, *tryError) {
 			c.http.CloseIdleConnections()
 		}
 		if !errors.Is(err, context.Canceled) { // a cancelled request says nothing about the server
-			c.rotatePrefix(base)
+			c.rotate(base)
 		}
-		return nil, &tryError{err: proxyFault(req.URL, err), retry: true, refused: neverSent(err)}
+		op, ok := errors.AsType[*net.OpError](err)
+		return nil, &tryError{err: proxyFault(req.URL, err), retry: true, refused: ok && op.Op == "dial"}
 	}
 	if resp.StatusCode/100 == 2 {
 		return resp, nil
@@ -204,53 +221,10 @@ func (c *Client) send(req *http.Request) (*http.Response, *tryError) {
 		failure.retry = true
 		failure.refused = resp.StatusCode == http.StatusServiceUnavailable && p.Outcome != "unknown"
 		failure.leaderless = failure.refused && p.Type == api.ProblemNotLeader
-		c.rotatePrefix(base)
+		c.rotate(base)
 	}
 	if s, err := strconv.Atoi(resp.Header.Get("Retry-After")); err == nil && s > 0 {
 		failure.retryAfter = time.Duration(s) * time.Second
 	}
 	return nil, failure
 }
-
-func (c *Client) rotatePrefix(base string) {
-	for _, s := range *c.servers.Load() {
-		if s == base || (len(s) > len(base) && s[:len(base)+1] == base+"/") {
-			c.rotate(s)
-			return
-		}
-	}
-}
-
-// neverSent reports whether a request failed before it reached the server.
-func neverSent(err error) bool {
-	var op *net.OpError
-	return errors.As(err, &op) && op.Op == "dial"
-}
-
-// readProblem converts an error response of any format into a problem document.
-func readProblem(resp *http.Response) *api.Problem {
-	data, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
-	var p api.Problem
-	if json.Unmarshal(data, &p) != nil || p.Title == "" {
-		if other := foreign(resp, data); other != nil {
-			return other
-		}
-		p = api.Problem{Title: http.StatusText(resp.StatusCode), Detail: firstLine(data)}
-	}
-	p.Status = resp.StatusCode
-	return &p
-}
-
-func isJSON(resp *http.Response) bool {
-	return strings.Contains(resp.Header.Get("Content-Type"), "json")
-}
-
-func firstLine(data []byte) string {
-	line, _, _ := bytes.Cut(bytes.TrimSpace(data), []byte("\n"))
-	if len(line) > 200 {
-		line = line[:200]
-	}
-	return string(line)
-}
-
-func esc(segment string) string { return url.PathEscape(segment) }

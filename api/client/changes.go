@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
-	"net/url"
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api"
@@ -24,69 +24,63 @@ type ChangeQuery struct {
 // or with what changed since q.After. If the connection breaks, it continues at any of the servers
 // after the last cursor, so fn may get an object twice. An error of fn ends Changes and is returned.
 func (c *Client) Changes(ctx context.Context, q ChangeQuery, fn func(api.Change) error) error {
-	const path = "/api/v1/events"
-	for failures := 0; ; {
-		received, failure := c.tryChanges(ctx, path, &q, fn)
-		if received {
-			failures = 0
-		}
-		failures++
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		if !failure.retry {
-			return wrap(http.MethodGet, path, failure.err)
-		}
-		if err := sleep(ctx, failures, failure.retryAfter); err != nil {
-			return err
-		}
+	var topics []string
+	for _, t := range q.Topics {
+		topics = append(topics, string(t))
 	}
+	return c.resume(ctx, true, func() call {
+		query := params("topics", strings.Join(topics, ","), "job", strings.Join(q.Jobs, ","), "after", q.After)
+		return call{method: http.MethodGet, path: "/api/v1/events", query: query, header: acceptLines}
+	}, func(body io.Reader) (received bool, failure *tryError) {
+		for lines := json.NewDecoder(body); ; {
+			var change api.Change
+			if err := lines.Decode(&change); err != nil {
+				if _, ok := errors.AsType[*json.SyntaxError](err); ok {
+					return received, &tryError{err: fmt.Errorf("decode change: %w", err)}
+				}
+				return received, &tryError{err: err, retry: true}
+			}
+			received = true
+			if err := fn(change); err != nil {
+				return received, &tryError{err: err}
+			}
+			if change.Type == api.ChangeSynced {
+				q.After = change.Cursor
+			}
+		}
+	})
 }
 
-// tryChanges reads one connection to its end, and keeps the cursor in q.After.
-func (c *Client) tryChanges(ctx context.Context, path string, q *ChangeQuery, fn func(api.Change) error) (received bool, failure *tryError) {
-	ctx, stall := wait.ForStall(ctx, streamTimeout, errSilent)
-	defer stall.Stop()
-	query := url.Values{}
-	if len(q.Topics) > 0 {
-		names := make([]string, len(q.Topics))
-		for i, t := range q.Topics {
-			names[i] = string(t)
-		}
-		query.Set("topics", strings.Join(names, ","))
-	}
-	if len(q.Jobs) > 0 {
-		query.Set("job", strings.Join(q.Jobs, ","))
-	}
-	if q.After != "" {
-		query.Set("after", q.After)
-	}
-	req, err := c.request(ctx, http.MethodGet, path, query, nil)
-	if err != nil {
-		return false, &tryError{err: err}
-	}
-	req.Header.Set("Accept", "application/x-ndjson")
-	resp, failure := c.send(req)
-	if failure != nil {
-		return false, failure
-	}
-	defer resp.Body.Close()
-	lines := json.NewDecoder(stall.Reader(resp.Body, streamTimeout))
-	for {
-		var change api.Change
-		if err := lines.Decode(&change); err != nil {
-			var syntax *json.SyntaxError
-			if errors.As(err, &syntax) {
-				return received, &tryError{err: fmt.Errorf("decode change: %w", err)}
+var acceptLines = map[string]string{"Accept": "application/x-ndjson"}
+
+// resume reads a stream over as many connections as it takes. next returns the request that continues it.
+// read reports whether anything new has arrived, and no failure if the stream has ended regularly. Unless
+// forever is set, resume gives up like other calls.
+func (c *Client) resume(ctx context.Context, forever bool, next func() call, read func(io.Reader) (bool, *tryError)) error {
+	for failures := 1; ; failures++ {
+		k := next()
+		watched, stall := wait.ForStall(ctx, streamTimeout, errSilent)
+		failure := c.try(watched, k, func(resp *http.Response) *tryError {
+			if resp.StatusCode == http.StatusNoContent {
+				return nil // the stream has ended, and the client has all of it
 			}
-			return received, &tryError{err: err, retry: true}
+			received, failure := read(stall.Reader(resp.Body, streamTimeout))
+			if received {
+				failures = 1
+			}
+			return failure
+		})
+		stall.Stop()
+		switch {
+		case failure == nil:
+			return nil
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case !failure.retry, !forever && failures > c.retries:
+			return k.wrap(failure.err)
 		}
-		received = true
-		if err := fn(change); err != nil {
-			return received, &tryError{err: err}
-		}
-		if change.Type == api.ChangeSynced {
-			q.After = change.Cursor
+		if err := backOff(ctx, failures, failure.retryAfter); err != nil {
+			return err
 		}
 	}
 }

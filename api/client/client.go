@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 // Config configures a Client.
@@ -81,14 +83,16 @@ type Client struct {
 // New returns a client. Errors in the configuration, such as a missing server, are returned by
 // its calls.
 func New(c Config) *Client {
-	out := &Client{http: c.HTTP, userAgent: c.UserAgent, workspace: c.Workspace, retries: c.Retries, callTimeout: c.CallTimeout, waiting: c.Waiting, renewing: make(chan struct{}, 1)}
-	out.device = c.Device
+	out := &Client{
+		http: c.HTTP, device: c.Device, workspace: c.Workspace, waiting: c.Waiting, renew: c.Renew, renewing: make(chan struct{}, 1),
+		userAgent: cmp.Or(c.UserAgent, "tunemesh-client"), retries: max(cmp.Or(c.Retries, 6), 0),
+		callTimeout: cmp.Or(c.CallTimeout, 30*time.Second),
+	}
 	token, err := api.ParseToken(c.Token)
 	if err != nil {
 		out.invalid = fmt.Errorf("client: %w", err)
 	}
 	out.token.Store(&token.Bearer)
-	out.renew = c.Renew
 	out.servers.Store(&[]string{})
 	out.AddServers(c.Servers)
 	if out.http == nil {
@@ -110,18 +114,6 @@ func New(c Config) *Client {
 			ExpectContinueTimeout:  time.Second,
 		}}
 	}
-	if out.userAgent == "" {
-		out.userAgent = "tunemesh-client"
-	}
-	switch {
-	case out.retries == 0:
-		out.retries = 6
-	case out.retries < 0:
-		out.retries = 0
-	}
-	if out.callTimeout == 0 {
-		out.callTimeout = 30 * time.Second
-	}
 	return out
 }
 
@@ -130,20 +122,10 @@ func New(c Config) *Client {
 // minute. The probe after 10 s also keeps the connection alive in such routers.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 3}
 
-// SetToken replaces the bearer token. It does not change which CA the client trusts.
-func (c *Client) SetToken(token string) error {
-	t, err := api.ParseToken(token)
-	if err != nil {
-		return fmt.Errorf("client: %w", err)
-	}
-	c.token.Store(&t.Bearer)
-	return nil
-}
-
 // Close closes idle connections. The client remains usable.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// AddServers adds base URLs to use when other servers do not answer.
+// AddServers adds base URLs to use when other servers do not respond.
 func (c *Client) AddServers(urls []string) {
 	for {
 		old := c.servers.Load()
@@ -171,10 +153,10 @@ func (c *Client) server() (string, error) {
 	return servers[int(c.current.Load())%len(servers)], nil
 }
 
-// rotate switches to the next server if failed is the current one.
+// rotate switches to the next server if the current one is at failed, which is a URL without a path.
 func (c *Client) rotate(failed string) {
 	i := c.current.Load()
-	if servers := *c.servers.Load(); servers[int(i)%len(servers)] == failed {
+	if servers := *c.servers.Load(); strings.HasPrefix(servers[int(i)%len(servers)]+"/", failed+"/") {
 		c.current.CompareAndSwap(i, (i+1)%uint32(len(servers)))
 	}
 }
@@ -194,8 +176,15 @@ func (c *Client) renewed(ctx context.Context, refused string) bool {
 	if *c.token.Load() != refused {
 		return true // another call has renewed it
 	}
-	token, err := c.renew(ctx)
-	return err == nil && c.SetToken(token) == nil
+	text, err := c.renew(ctx)
+	if err != nil {
+		return false
+	}
+	token, err := api.ParseToken(text) // the client keeps the CA that it trusts
+	if err == nil {
+		c.token.Store(&token.Bearer)
+	}
+	return err == nil
 }
 
 // renewEarly renews an access token that is about to expire. If that fails, the server refuses the
@@ -218,42 +207,28 @@ type tryError struct {
 	retryAfter time.Duration
 }
 
-// sleep waits before retry n (from 1), at least as long as the server requested.
-func sleep(ctx context.Context, n int, atLeast time.Duration) error {
-	backoff := min(firstBackoff<<min(n-1, 10), maxBackoff)
-	wait := min(atLeast, maxRetryAfter) + time.Duration(rand.Int64N(int64(backoff)))
-	t := time.NewTimer(wait)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-t.C:
-		return nil
-	}
+// backOff waits before retry n (from 1), at least as long as the server requested.
+func backOff(ctx context.Context, n int, atLeast time.Duration) error {
+	return wait.Sleep(ctx, min(atLeast, maxRetryAfter)+rand.N(backoff(n-1)))
 }
 
-// problemOf returns the problem document in an error's chain.
-func problemOf(err error) (*api.Problem, bool) {
-	var p *api.Problem
-	ok := errors.As(err, &p)
-	return p, ok
-}
+func backoff(n int) time.Duration { return min(firstBackoff<<min(n, 10), maxBackoff) }
 
 // IsStale reports whether a call failed because its attempt is no longer current. The agent
 // must then stop the attempt's process and discard it.
 func IsStale(err error) bool {
-	p, ok := problemOf(err)
+	p, ok := errors.AsType[*api.Problem](err)
 	return ok && p.Type == api.ProblemStaleFence
 }
 
 // IsNotFound reports whether a call failed because something does not exist.
 func IsNotFound(err error) bool {
-	p, ok := problemOf(err)
+	p, ok := errors.AsType[*api.Problem](err)
 	return ok && p.Status == http.StatusNotFound
 }
 
 // CallError is the error of a failed call or transfer. Err is an *api.Problem if a server
-// refused the request, a network error if no server answered, or a file system error if the
+// refused the request, a network error if no server responded, or a file system error if the
 // local file could not be read or written.
 type CallError struct {
 	What string // "GET /api/v1/jobs", "download merged/model.safetensors"
@@ -264,5 +239,3 @@ func (e *CallError) Error() string { return e.What + ": " + e.Err.Error() }
 
 // Unwrap returns Err.
 func (e *CallError) Unwrap() error { return e.Err }
-
-func wrap(method, path string, err error) error { return &CallError{method + " " + path, err} }

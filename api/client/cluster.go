@@ -2,9 +2,7 @@ package client
 
 import (
 	"context"
-	"crypto/rand"
 	"net/http"
-	"net/url"
 
 	"github.com/tunemesh/tunemesh/api"
 )
@@ -27,15 +25,12 @@ func (c *Client) GossipKey(ctx context.Context) (api.GossipKeyStatus, error) {
 // RotateGossipKey starts to replace the gossip encryption key, unless a replacement is in
 // progress.
 func (c *Client) RotateGossipKey(ctx context.Context) (api.GossipKeyStatus, error) {
-	var out api.GossipKeyStatus
-	err := c.do(ctx, call{method: http.MethodPost, path: "/api/v1/cluster/gossip-key/rotate"}, &out)
-	return out, err
+	return post[api.GossipKeyStatus](ctx, c, "/api/v1/cluster/gossip-key/rotate", nil)
 }
 
 // RemovePeer removes a server by id or name and returns the remaining servers.
 func (c *Client) RemovePeer(ctx context.Context, id string, force bool) ([]api.Peer, error) {
-	var out page[api.Peer]
-	err := c.do(ctx, call{method: http.MethodDelete, path: "/api/v1/cluster/servers/" + esc(id), query: forced(force)}, &out)
+	out, err := remove[page[api.Peer]](ctx, c, "/api/v1/cluster/servers/"+esc(id), params("force", force))
 	return out.Items, err
 }
 
@@ -48,11 +43,7 @@ func (c *Client) TransferLeadership(ctx context.Context, to string) error {
 // LeaveCluster makes the client's current server leave the cluster and shut down. It does not
 // retry with another server.
 func (c *Client) LeaveCluster(ctx context.Context) error {
-	k := call{method: http.MethodPost, path: "/api/v1/cluster/leave"}
-	if failure := c.tryJSON(ctx, k, nil); failure != nil {
-		return wrap(k.method, k.path, failure.err)
-	}
-	return nil
+	return c.do(ctx, call{method: http.MethodPost, path: "/api/v1/cluster/leave", noRetry: true}, nil)
 }
 
 // ClusterSettings returns the cluster's settings.
@@ -62,9 +53,8 @@ func (c *Client) ClusterSettings(ctx context.Context) (api.ClusterSettings, erro
 
 // SetClusterSettings replaces the cluster's settings.
 func (c *Client) SetClusterSettings(ctx context.Context, s api.ClusterSettings) (api.ClusterSettings, error) {
-	var out api.ClusterSettings
-	err := c.do(ctx, call{method: http.MethodPatch, path: "/api/v1/cluster/settings", body: api.SettingsChange{RequireApproval: &s.RequireApproval, RedactPII: &s.RedactPII, Retention: &s.Retention, RateLimits: &s.RateLimits}}, &out)
-	return out, err
+	change := api.SettingsChange{RequireApproval: &s.RequireApproval, RedactPII: &s.RedactPII, Retention: &s.Retention, RateLimits: &s.RateLimits}
+	return patch[api.ClusterSettings](ctx, c, "/api/v1/cluster/settings", change)
 }
 
 // Stores returns where the cluster keeps files and events, without secrets.
@@ -75,72 +65,10 @@ func (c *Client) Stores(ctx context.Context) (api.Stores, error) {
 // ChangeStores changes where the cluster keeps files and events. It returns the new stores without
 // secrets.
 func (c *Client) ChangeStores(ctx context.Context, change api.StoresChange) (api.Stores, error) {
-	var out api.Stores
-	err := c.do(ctx, call{method: http.MethodPatch, path: "/api/v1/cluster/stores", body: change}, &out)
-	return out, err
+	return patch[api.Stores](ctx, c, "/api/v1/cluster/stores", change)
 }
 
 // Admit exchanges a server's join token for its certificate and the cluster's secrets.
 func (c *Client) Admit(ctx context.Context, r api.AdmitRequest) (api.AdmitReply, error) {
-	var out api.AdmitReply
-	err := c.do(ctx, call{method: http.MethodPost, path: "/peer/v1/admit", body: r}, &out)
-	return out, err
-}
-
-// CreateToken creates a token. Retries use the same Idempotency-Key, so only one token is
-// created.
-func (c *Client) CreateToken(ctx context.Context, r api.TokenRequest) (api.TokenReply, error) {
-	var out api.TokenReply
-	err := c.do(ctx, call{method: http.MethodPost, path: "/api/v1/tokens", body: r, key: rand.Text()}, &out)
-	return out, err
-}
-
-// Tokens lists the tokens, newest first, without the credentials of nodes.
-func (c *Client) Tokens(ctx context.Context) ([]api.Token, error) {
-	return list[api.Token](ctx, c, "/api/v1/tokens", nil)
-}
-
-// RevokeToken revokes a token.
-func (c *Client) RevokeToken(ctx context.Context, id string) error {
-	return c.do(ctx, call{method: http.MethodDelete, path: "/api/v1/tokens/" + esc(id)}, nil)
-}
-
-// ApproveNode allows a node to run attempts.
-func (c *Client) ApproveNode(ctx context.Context, id string) (api.Node, error) {
-	var out api.Node
-	err := c.do(ctx, call{method: http.MethodPatch, path: "/api/v1/nodes/" + esc(id), body: api.NodeChange{Approval: api.ApprovalApproved}}, &out)
-	return out, err
-}
-
-// RejectNode forbids a node from running attempts.
-func (c *Client) RejectNode(ctx context.Context, id string) (api.Node, error) {
-	var out api.Node
-	err := c.do(ctx, call{method: http.MethodPatch, path: "/api/v1/nodes/" + esc(id), body: api.NodeChange{Approval: api.ApprovalRejected}}, &out)
-	return out, err
-}
-
-// RemoveNode removes a node and its credential. With force, stages that run on it move to other
-// nodes at once.
-func (c *Client) RemoveNode(ctx context.Context, id string, force bool) error {
-	return c.do(ctx, call{method: http.MethodDelete, path: "/api/v1/nodes/" + esc(id), query: forced(force)}, nil)
-}
-
-func forced(force bool) url.Values {
-	if !force {
-		return nil
-	}
-	return url.Values{"force": {"true"}}
-}
-
-// Challenge returns a challenge for a node to sign when it enrols.
-func (c *Client) Challenge(ctx context.Context, nodeID string) (api.Challenge, error) {
-	return get[api.Challenge](ctx, c, "/agent/v1/nodes/"+esc(nodeID)+"/challenge")
-}
-
-// Enrol enrols a machine as a node and returns its credential. Enrolling again replaces the
-// credential.
-func (c *Client) Enrol(ctx context.Context, nodeID string, r api.EnrolRequest) (api.EnrolReply, error) {
-	var out api.EnrolReply
-	err := c.do(ctx, call{method: http.MethodPost, path: "/agent/v1/nodes/" + esc(nodeID) + "/enrol", body: r}, &out)
-	return out, err
+	return post[api.AdmitReply](ctx, c, "/peer/v1/admit", r)
 }

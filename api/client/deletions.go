@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
@@ -31,38 +30,18 @@ func (c *Client) DeleteModel(ctx context.Context, name string, o api.DeleteOptio
 // DeleteCheckpoints deletes the checkpoints of a job with these names, or all without names. With
 // force, it also deletes the one from which the job would continue.
 func (c *Client) DeleteCheckpoints(ctx context.Context, jobID string, names []string, force bool) (api.Deletion, error) {
-	query := url.Values{}
-	if len(names) > 0 {
-		query.Set("name", strings.Join(names, ","))
-	}
-	if force {
-		query.Set("force", "true")
-	}
-	var out api.Deletion
-	err := c.do(ctx, call{method: http.MethodDelete, path: "/api/v1/jobs/" + esc(jobID) + "/checkpoints", query: query}, &out)
-	return out, err
+	query := params("name", strings.Join(names, ","), "force", force)
+	return remove[api.Deletion](ctx, c, "/api/v1/jobs/"+esc(jobID)+"/checkpoints", query)
 }
 
 func (c *Client) delete(ctx context.Context, path string, o api.DeleteOptions) (api.Deletion, error) {
-	query := url.Values{}
-	if o.Cascade {
-		query.Set("cascade", "true")
-	}
-	if o.Force {
-		query.Set("force", "true")
-	}
-	if o.DryRun {
-		query.Set("dry_run", "true")
-	}
-	var out api.Deletion
-	err := c.do(ctx, call{method: http.MethodDelete, path: path, query: query}, &out)
-	return out, err
+	return remove[api.Deletion](ctx, c, path, params("cascade", o.Cascade, "force", o.Force, "dry_run", o.DryRun))
 }
 
 // FindGarbage lists what the mesh no longer needs.
 func (c *Client) FindGarbage(ctx context.Context) (api.Garbage, error) {
 	var all api.Garbage
-	k := call{method: http.MethodGet, path: "/api/v1/garbage", query: url.Values{"limit": {"1000"}}, timeout: garbageTimeout}
+	k := call{method: http.MethodGet, path: "/api/v1/garbage", query: params("limit", "1000"), timeout: garbageTimeout}
 	err := pages(ctx, c, k, func(p api.Garbage) string {
 		p.Items = append(all.Items, p.Items...)
 		all = p
@@ -73,28 +52,20 @@ func (c *Client) FindGarbage(ctx context.Context) (api.Garbage, error) {
 
 // CollectGarbage removes what the mesh no longer needs and returns what was removed.
 func (c *Client) CollectGarbage(ctx context.Context) (api.Garbage, error) {
-	var out api.Garbage
-	err := c.do(ctx, call{method: http.MethodDelete, path: "/api/v1/garbage", timeout: garbageTimeout}, &out)
-	return out, err
+	return fetch[api.Garbage](ctx, c, call{method: http.MethodDelete, path: "/api/v1/garbage", timeout: garbageTimeout})
 }
 
 // EditJob changes a job's name, labels and notes.
 func (c *Client) EditJob(ctx context.Context, id string, e api.Edit) (api.JobDetail, error) {
-	return edit[api.JobDetail](ctx, c, "/api/v1/jobs/"+esc(id), e)
+	return patch[api.JobDetail](ctx, c, "/api/v1/jobs/"+esc(id), e)
 }
 
 // EditDataset changes a dataset's name and notes.
 func (c *Client) EditDataset(ctx context.Context, id string, e api.Edit) (api.Dataset, error) {
-	return edit[api.Dataset](ctx, c, "/api/v1/datasets/"+esc(id), e)
+	return patch[api.Dataset](ctx, c, "/api/v1/datasets/"+esc(id), e)
 }
 
 // EditModel changes the notes on a base model.
 func (c *Client) EditModel(ctx context.Context, name string, e api.Edit) (api.Model, error) {
-	return edit[api.Model](ctx, c, "/api/v1/models/"+esc(name), e)
-}
-
-func edit[T any](ctx context.Context, c *Client, path string, e api.Edit) (T, error) {
-	var out T
-	err := c.do(ctx, call{method: http.MethodPatch, path: path, body: e}, &out)
-	return out, err
+	return patch[api.Model](ctx, c, "/api/v1/models/"+esc(name), e)
 }

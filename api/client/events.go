@@ -9,12 +9,10 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"strconv"
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 const (
@@ -35,29 +33,19 @@ var errStreamEnded = errors.New("stream ended")
 // until ctx ends. If the event store was lost and events got new numbers, fn does not receive
 // the same events again. An error of fn ends Events and is returned.
 func (c *Client) Events(ctx context.Context, jobID string, after uint64, follow bool, fn func(api.Event) error) error {
-	path := "/api/v1/jobs/" + esc(jobID) + "/events"
 	at := cursor{id: strconv.FormatUint(after, 10), after: after, seen: map[string]uint64{}}
-	failures := 0
-	for {
+	return c.resume(ctx, follow, func() call {
+		query := params("after", at.after)
+		if !follow {
+			query.Set("follow", "false")
+		}
+		header := map[string]string{"Accept": "text/event-stream", "Last-Event-ID": at.id}
+		return call{method: http.MethodGet, path: "/api/v1/jobs/" + esc(jobID) + "/events", query: query, header: header}
+	}, func(body io.Reader) (bool, *tryError) {
 		before := at.received
-		failure := c.tryStream(ctx, path, &at, follow, fn)
-		if failure == nil {
-			return nil
-		}
-		if at.received > before {
-			failures = 0
-		}
-		failures++
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		if !failure.retry || (!follow && failures > c.retries) {
-			return wrap(http.MethodGet, path, failure.err)
-		}
-		if err := sleep(ctx, failures, failure.retryAfter); err != nil {
-			return err
-		}
-	}
+		failure := at.read(body, fn)
+		return at.received > before, failure
+	})
 }
 
 // cursor is a position in a stream.
@@ -79,45 +67,25 @@ func source(e api.Event) string {
 }
 
 // isNew reports whether an event has not been received before.
-func (c *cursor) isNew(e api.Event) bool {
-	if e.Seq <= c.after {
+func (at *cursor) isNew(e api.Event) bool {
+	if e.Seq <= at.after {
 		return false // sent again after a reconnect
 	}
-	return e.SourceSeq == 0 || e.SourceSeq > c.seen[source(e)]
+	return e.SourceSeq == 0 || e.SourceSeq > at.seen[source(e)]
 }
 
 // advance moves the cursor past an event.
-func (c *cursor) advance(e api.Event) {
-	c.after, c.received = e.Seq, c.received+1
-	if from := source(e); e.SourceSeq > c.seen[from] {
-		c.seen[from] = e.SourceSeq
+func (at *cursor) advance(e api.Event) {
+	at.after, at.received = e.Seq, at.received+1
+	if from := source(e); e.SourceSeq > at.seen[from] {
+		at.seen[from] = e.SourceSeq
 	}
 }
 
-// tryStream reads events from one connection. It returns nil if the server ended the stream
-// regularly.
-func (c *Client) tryStream(ctx context.Context, path string, at *cursor, follow bool, fn func(api.Event) error) *tryError {
-	ctx, stall := wait.ForStall(ctx, streamTimeout, errSilent)
-	defer stall.Stop()
-	query := url.Values{"after": {strconv.FormatUint(at.after, 10)}}
-	if !follow {
-		query.Set("follow", "false")
-	}
-	req, err := c.request(ctx, http.MethodGet, path, query, nil)
-	if err != nil {
-		return &tryError{err: err}
-	}
-	req.Header.Set("Accept", "text/event-stream")
-	req.Header.Set("Last-Event-ID", at.id)
-	resp, failure := c.send(req)
-	if failure != nil {
-		return failure
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode == http.StatusNoContent {
-		return nil // the job has finished, and the client has all events
-	}
-	err = readSSE(stall.Reader(resp.Body, streamTimeout), func(id, kind string, data []byte) error {
+// read reads events from one connection. It returns nil if the server ended the stream regularly.
+func (at *cursor) read(body io.Reader, fn func(api.Event) error) *tryError {
+	var fromCaller error
+	err := readSSE(body, func(id, kind string, data []byte) error {
 		if id != "" {
 			at.id = id
 		}
@@ -139,8 +107,8 @@ func (c *Client) tryStream(ctx context.Context, path string, at *cursor, follow 
 			return fmt.Errorf("decode event: %w", err)
 		}
 		if at.isNew(e) {
-			if err := fn(e); err != nil {
-				return callerError{err}
+			if fromCaller = fn(e); fromCaller != nil {
+				return fromCaller
 			}
 		}
 		if e.Seq > at.after {
@@ -148,12 +116,11 @@ func (c *Client) tryStream(ctx context.Context, path string, at *cursor, follow 
 		}
 		return nil
 	})
-	var fromCaller callerError
 	switch {
 	case errors.Is(err, errStreamEnded):
 		return nil
-	case errors.As(err, &fromCaller):
-		return &tryError{err: fromCaller.err}
+	case fromCaller != nil:
+		return &tryError{err: fromCaller}
 	case errors.Is(err, bufio.ErrTooLong):
 		return &tryError{err: fmt.Errorf("a line of the stream is longer than %d bytes", maxEventLine)}
 	case err == nil:
@@ -163,12 +130,6 @@ func (c *Client) tryStream(ctx context.Context, path string, at *cursor, follow 
 }
 
 var errSilent = fmt.Errorf("the server has sent nothing for %v", streamTimeout)
-
-// callerError wraps an error of the caller's function, to distinguish it from errors of the
-// stream.
-type callerError struct{ err error }
-
-func (e callerError) Error() string { return e.err.Error() }
 
 // readSSE parses server-sent events (WHATWG HTML, section 9.2). It calls deliver for each event. If
 // the event has no id of its own, id is empty; without data, data is nil.

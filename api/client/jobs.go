@@ -1,57 +1,16 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"io"
 	"net/http"
-	"net/url"
+	"strings"
 
 	"github.com/oklog/ulid/v2"
 
 	"github.com/tunemesh/tunemesh/api"
 )
-
-// page is one page of a listing.
-type page[T any] struct {
-	Items []T    `json:"items"`
-	Next  string `json:"next,omitempty"`
-}
-
-// list reads all pages of a listing.
-func list[T any](ctx context.Context, c *Client, path string, query url.Values) ([]T, error) {
-	var all []T
-	err := pages(ctx, c, call{method: http.MethodGet, path: path, query: query}, func(p page[T]) string {
-		all = append(all, p.Items...)
-		return p.Next
-	})
-	if err != nil {
-		return nil, err
-	}
-	return all, nil
-}
-
-// pages calls add with each page of a listing. It returns the cursor of the next one.
-func pages[P any](ctx context.Context, c *Client, k call, add func(P) (next string)) error {
-	if k.query == nil {
-		k.query = url.Values{}
-	}
-	for {
-		var p P
-		if err := c.do(ctx, k, &p); err != nil {
-			return err
-		}
-		next := add(p)
-		if next == "" {
-			return nil
-		}
-		k.query.Set("cursor", next)
-	}
-}
-
-func get[T any](ctx context.Context, c *Client, path string) (T, error) {
-	var out T
-	err := c.do(ctx, call{method: http.MethodGet, path: path}, &out)
-	return out, err
-}
 
 // SubmitJob submits a job. If the spec has no id, it chooses one, so that retries cannot create
 // a second job.
@@ -59,22 +18,13 @@ func (c *Client) SubmitJob(ctx context.Context, spec api.JobSpec) (api.JobDetail
 	if spec.ID == "" {
 		spec.ID = api.JobPrefix + ulid.Make().String()
 	}
-	if spec.Workspace == "" {
-		spec.Workspace = c.workspace
-	}
-	var out api.JobDetail
-	err := c.do(ctx, call{method: http.MethodPost, path: "/api/v1/jobs", body: spec}, &out)
-	return out, err
+	spec.Workspace = cmp.Or(spec.Workspace, c.workspace)
+	return post[api.JobDetail](ctx, c, "/api/v1/jobs", spec)
 }
 
 // Jobs lists all jobs, newest first.
 func (c *Client) Jobs(ctx context.Context) ([]api.JobSummary, error) {
-	query := c.inWorkspace()
-	if query == nil {
-		query = url.Values{}
-	}
-	query.Set("limit", "1000")
-	return list[api.JobSummary](ctx, c, "/api/v1/jobs", query)
+	return list[api.JobSummary](ctx, c, "/api/v1/jobs", params("workspace", c.workspace, "limit", 1000))
 }
 
 // Job returns a job with its stages.
@@ -84,20 +34,15 @@ func (c *Client) Job(ctx context.Context, id string) (api.JobDetail, error) {
 
 // CancelJob cancels a job. Cancelling a finished job is a conflict.
 func (c *Client) CancelJob(ctx context.Context, id, reason string) (api.JobDetail, error) {
-	var out api.JobDetail
-	body := struct {
+	return post[api.JobDetail](ctx, c, "/api/v1/jobs/"+esc(id)+"/cancel", struct {
 		Reason string `json:"reason,omitempty"`
-	}{reason}
-	err := c.do(ctx, call{method: http.MethodPost, path: "/api/v1/jobs/" + esc(id) + "/cancel", body: body}, &out)
-	return out, err
+	}{reason})
 }
 
 // ResumeJob resumes a failed or cancelled job after its last successful stage. It does not
 // retry if the outcome is unknown: check the job's state instead.
 func (c *Client) ResumeJob(ctx context.Context, id string) (api.JobDetail, error) {
-	var out api.JobDetail
-	err := c.do(ctx, call{method: http.MethodPost, path: "/api/v1/jobs/" + esc(id) + "/resume", once: true}, &out)
-	return out, err
+	return fetch[api.JobDetail](ctx, c, call{method: http.MethodPost, path: "/api/v1/jobs/" + esc(id) + "/resume", once: true})
 }
 
 // Stages lists a job's stages in topological order.
@@ -132,4 +77,28 @@ func (c *Client) DeadLetters(ctx context.Context, jobID string) ([]api.DeadLette
 		return list[api.DeadLetter](ctx, c, "/api/v1/dead-letters", nil)
 	}
 	return list[api.DeadLetter](ctx, c, "/api/v1/jobs/"+esc(jobID)+"/dead-letters", nil)
+}
+
+// PlanJob returns what a job would do if it were submitted. It fails for the same reasons as
+// SubmitJob, except that the job needs no dataset.
+func (c *Client) PlanJob(ctx context.Context, r api.PlanRequest) (api.JobPlan, error) {
+	r.Workspace = cmp.Or(r.Workspace, c.workspace)
+	return post[api.JobPlan](ctx, c, "/api/v1/plans", r)
+}
+
+// Metrics returns the curves of jobs for these metrics, or their losses if names is empty. Each has
+// at most that many points.
+func (c *Client) Metrics(ctx context.Context, jobs, names []string, points int) ([]api.Curve, error) {
+	query := params("job", strings.Join(jobs, ","), "points", points, "name", strings.Join(names, ","))
+	return list[api.Curve](ctx, c, "/api/v1/metrics", query)
+}
+
+// Compare compares two or more jobs.
+func (c *Client) Compare(ctx context.Context, jobs []string) (api.Comparison, error) {
+	return fetch[api.Comparison](ctx, c, call{method: http.MethodGet, path: "/api/v1/comparisons", query: params("job", strings.Join(jobs, ","))})
+}
+
+// JobFile writes a file of a job to w. The bytes come from the server, not from the object store.
+func (c *Client) JobFile(ctx context.Context, job, name string, w io.Writer) error {
+	return c.download(ctx, "/api/v1/jobs/"+esc(job)+"/files/"+strings.ReplaceAll(esc(name), "%2F", "/"), nil, w)
 }

@@ -49,9 +49,7 @@ func (c *Client) Provider(ctx context.Context) (api.Provider, error) {
 
 // SetProvider replaces the OpenID provider.
 func (c *Client) SetProvider(ctx context.Context, p api.Provider) (api.Provider, error) {
-	var out api.Provider
-	err := c.do(ctx, call{method: http.MethodPut, path: "/api/v1/auth/provider", body: p}, &out)
-	return out, err
+	return put[api.Provider](ctx, c, "/api/v1/auth/provider", p)
 }
 
 // RemoveProvider removes the OpenID provider.
@@ -59,8 +57,7 @@ func (c *Client) RemoveProvider(ctx context.Context) error {
 	return c.do(ctx, call{method: http.MethodDelete, path: "/api/v1/auth/provider"}, nil)
 }
 
-func post[T any](ctx context.Context, c *Client, path string, body any) (T, error) {
-	var out T
-	err := c.do(ctx, call{method: http.MethodPost, path: path, body: body}, &out)
-	return out, err
+// CreateSignInCode returns a code that signs one browser in as the caller; see api.SignInLink.
+func (c *Client) CreateSignInCode(ctx context.Context) (api.SignInCode, error) {
+	return post[api.SignInCode](ctx, c, "/api/v1/auth/codes", nil)
 }

@@ -22,14 +22,12 @@ func (c *Client) Node(ctx context.Context, id string) (api.Node, error) {
 
 // DrainNode starts or stops draining a node. A draining node gets no new attempts.
 func (c *Client) DrainNode(ctx context.Context, id string, drain bool) (api.Node, error) {
-	var out api.Node
-	err := c.do(ctx, call{method: http.MethodPatch, path: "/api/v1/nodes/" + esc(id), body: api.NodeChange{Drain: &drain}}, &out)
-	return out, err
+	return patch[api.Node](ctx, c, "/api/v1/nodes/"+esc(id), api.NodeChange{Drain: &drain})
 }
 
 // Models lists the base models.
 func (c *Client) Models(ctx context.Context) ([]api.Model, error) {
-	return list[api.Model](ctx, c, "/api/v1/models", url.Values{"kind": {api.ModelBase}})
+	return list[api.Model](ctx, c, "/api/v1/models", params("kind", api.ModelBase))
 }
 
 // TunedModels lists the models that jobs have tuned, newest first.
@@ -50,7 +48,7 @@ func (c *Client) NodeAttempts(ctx context.Context, node string, limit int) ([]ap
 
 // NodeLoad returns the load of a node in the last minutes.
 func (c *Client) NodeLoad(ctx context.Context, node string, minutes int) ([]api.LoadSample, error) {
-	return list[api.LoadSample](ctx, c, "/api/v1/nodes/"+esc(node)+"/load", url.Values{"minutes": {strconv.Itoa(minutes)}})
+	return list[api.LoadSample](ctx, c, "/api/v1/nodes/"+esc(node)+"/load", params("minutes", strconv.Itoa(minutes)))
 }
 
 // Failures lists the dead letters by cause.
@@ -60,9 +58,7 @@ func (c *Client) Failures(ctx context.Context) ([]api.FailureGroup, error) {
 
 // CheckDataset returns what a job would find in a dataset.
 func (c *Client) CheckDataset(ctx context.Context, id string, r api.DatasetCheckRequest) (api.DatasetCheck, error) {
-	var out api.DatasetCheck
-	err := c.do(ctx, call{method: http.MethodPost, path: "/api/v1/datasets/" + esc(id) + "/checks", body: r, timeout: checkTimeout}, &out)
-	return out, err
+	return fetch[api.DatasetCheck](ctx, c, call{method: http.MethodPost, path: "/api/v1/datasets/" + esc(id) + "/checks", body: r, timeout: checkTimeout})
 }
 
 // checkTimeout is long because the server reads the whole file.
@@ -80,8 +76,26 @@ func (c *Client) Version(ctx context.Context) (api.Version, error) {
 
 // Ready returns nil if the server is ready. It does not retry.
 func (c *Client) Ready(ctx context.Context) error {
-	if failure := c.tryJSON(ctx, call{method: http.MethodGet, path: "/readyz"}, nil); failure != nil {
-		return wrap(http.MethodGet, "/readyz", failure.err)
-	}
-	return nil
+	return c.do(ctx, call{method: http.MethodGet, path: "/readyz", noRetry: true}, nil)
+}
+
+// ApproveNode allows a node to run attempts.
+func (c *Client) ApproveNode(ctx context.Context, id string) (api.Node, error) {
+	return patch[api.Node](ctx, c, "/api/v1/nodes/"+esc(id), api.NodeChange{Approval: api.ApprovalApproved})
+}
+
+// RejectNode forbids a node from running attempts.
+func (c *Client) RejectNode(ctx context.Context, id string) (api.Node, error) {
+	return patch[api.Node](ctx, c, "/api/v1/nodes/"+esc(id), api.NodeChange{Approval: api.ApprovalRejected})
+}
+
+// RemoveNode removes a node and its credential. With force, stages that run on it move to other
+// nodes at once.
+func (c *Client) RemoveNode(ctx context.Context, id string, force bool) error {
+	return c.do(ctx, call{method: http.MethodDelete, path: "/api/v1/nodes/" + esc(id), query: params("force", force)}, nil)
+}
+
+// StoreProbe returns presigned URLs to test the connection to the object store.
+func (c *Client) StoreProbe(ctx context.Context) (api.StoreProbe, error) {
+	return post[api.StoreProbe](ctx, c, "/api/v1/doctor/probe", struct{}{})
 }

@@ -23,9 +23,8 @@ func (c *Client) RequestModelUploads(ctx context.Context, name string, files []a
 	return slices.DeleteFunc(out.Files, func(a api.Artifact) bool { return slices.Contains(out.Have, a.Name) }), err
 }
 
-func (c *Client) modelUploads(ctx context.Context, name string, files []api.ModelFile) (out api.UploadReply, err error) {
-	err = c.do(ctx, call{method: http.MethodPost, path: "/api/v1/models/" + esc(name) + "/uploads", body: api.ModelUploads{Files: files}}, &out)
-	return out, err
+func (c *Client) modelUploads(ctx context.Context, name string, files []api.ModelFile) (api.UploadReply, error) {
+	return post[api.UploadReply](ctx, c, "/api/v1/models/"+esc(name)+"/uploads", api.ModelUploads{Files: files})
 }
 
 // SendModelFile uploads a file from RequestModelUploads, a large one in parts. It calls moved
@@ -62,7 +61,7 @@ type modelParts struct {
 	body api.ModelMultipart
 }
 
-func (p modelParts) ask(ctx context.Context, step api.MultipartStep, id string, parts []api.UploadPart) (api.Multipart, error) {
+func (p modelParts) step(ctx context.Context, step api.MultipartStep, id string, parts []api.UploadPart) (api.Multipart, error) {
 	p.body.UploadID, p.body.Parts = id, parts
 	var out api.Multipart
 	err := p.c.do(ctx, multipartCall(p.path+string(step), step, p.body), &out)
@@ -71,42 +70,42 @@ func (p modelParts) ask(ctx context.Context, step api.MultipartStep, id string, 
 
 // Begin implements transfer.Planner.
 func (p modelParts) Begin(ctx context.Context, id string) (api.Multipart, error) {
-	return p.ask(ctx, api.MultipartBegin, id, nil)
+	return p.step(ctx, api.MultipartBegin, id, nil)
 }
 
 // Links implements transfer.Planner.
 func (p modelParts) Links(ctx context.Context, id string, parts []api.UploadPart) ([]api.UploadPart, error) {
-	m, err := p.ask(ctx, api.MultipartLinks, id, parts)
+	m, err := p.step(ctx, api.MultipartLinks, id, parts)
 	return m.Parts, err
 }
 
 // Complete implements transfer.Planner.
 func (p modelParts) Complete(ctx context.Context, id string) error {
-	_, err := p.ask(ctx, api.MultipartComplete, id, nil)
+	_, err := p.step(ctx, api.MultipartComplete, id, nil)
 	return err
 }
 
 // Abort implements transfer.Planner.
 func (p modelParts) Abort(ctx context.Context, id string) error {
-	_, err := p.ask(ctx, api.MultipartAbort, id, nil)
+	_, err := p.step(ctx, api.MultipartAbort, id, nil)
 	return err
 }
 
 // ModelObjects lists the files under base/NAME/ in the bucket models, with presigned URLs to
 // import them.
 func (c *Client) ModelObjects(ctx context.Context, name string) ([]api.Artifact, error) {
-	out, err := get[api.ModelObjects](ctx, c, "/api/v1/models/"+esc(name)+"/objects")
-	for _, f := range out.Files {
-		c.links.remember(f, func(ctx context.Context) ([]api.Artifact, error) { return c.ModelObjects(ctx, name) })
-	}
-	return out.Files, err
+	return c.modelFiles(ctx, "/api/v1/models/"+esc(name)+"/objects")
 }
 
 // ModelFiles lists the files of a base model, with presigned URLs.
 func (c *Client) ModelFiles(ctx context.Context, name string) ([]api.Artifact, error) {
-	out, err := get[api.ModelObjects](ctx, c, "/api/v1/models/"+esc(name)+"/files")
+	return c.modelFiles(ctx, "/api/v1/models/"+esc(name)+"/files")
+}
+
+func (c *Client) modelFiles(ctx context.Context, path string) ([]api.Artifact, error) {
+	out, err := get[api.ModelObjects](ctx, c, path)
 	for _, f := range out.Files {
-		c.links.remember(f, func(ctx context.Context) ([]api.Artifact, error) { return c.ModelFiles(ctx, name) })
+		c.links.remember(f, func(ctx context.Context) ([]api.Artifact, error) { return c.modelFiles(ctx, path) })
 	}
 	return out.Files, err
 }
@@ -145,7 +144,5 @@ func (c *Client) ProveModel(ctx context.Context, name string, m *api.ModelManife
 // CreateModel registers an uploaded base model. It may be repeated. If ProveModel has added proofs,
 // an error of type api.ProblemChallenge means that they have expired.
 func (c *Client) CreateModel(ctx context.Context, name string, m api.ModelManifest) (api.Model, error) {
-	var out api.Model
-	err := c.do(ctx, call{method: http.MethodPut, path: "/api/v1/models/" + esc(name), body: m, timeout: createModelTimeout}, &out)
-	return out, err
+	return fetch[api.Model](ctx, c, call{method: http.MethodPut, path: "/api/v1/models/" + esc(name), body: m, timeout: createModelTimeout})
 }

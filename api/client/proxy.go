@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -21,7 +23,7 @@ type ProxyError struct {
 	Server string // host and port of the server that it should have connected to
 	// Variable is the environment variable that set the proxy.
 	Variable string
-	// Status is the proxy's answer, such as "403 Forbidden"; empty if it does not answer.
+	// Status is the proxy's response, such as "403 Forbidden"; empty if it does not respond.
 	Status string
 	Err    error
 }
@@ -104,8 +106,8 @@ func refusedTunnel(_ context.Context, _ *url.URL, connect *http.Request, resp *h
 	return &ProxyError{Proxy: proxy, Variable: variable, Server: connect.Host, Status: resp.Status}
 }
 
-// foreign returns the problem of an answer that is not from a Tunemesh server, or nil if it may be
-// from one. Tunemesh answers in JSON; a proxy or a login page does not.
+// foreign returns the problem of a response that is not from a Tunemesh server, or nil if it may be
+// from one. Tunemesh responds in JSON; a proxy or a login page does not.
 func foreign(resp *http.Response, data []byte) *api.Problem {
 	text := bytes.TrimSpace(data)
 	goServer := bytes.HasPrefix(text, []byte("404 page not found")) || bytes.HasPrefix(text, []byte("Client sent an HTTP request to an HTTPS server"))
@@ -113,7 +115,7 @@ func foreign(resp *http.Response, data []byte) *api.Problem {
 		return nil
 	}
 	p := &api.Problem{Type: api.ProblemForeign, Status: resp.StatusCode}
-	p.Title = fmt.Sprintf("%s did not answer; the answer %q is from another program", resp.Request.URL.Host, resp.Status)
+	p.Title = fmt.Sprintf("%s did not respond; the response %q is from another program", resp.Request.URL.Host, resp.Status)
 	if by := cmp.Or(resp.Header.Get("Via"), resp.Header.Get("Server")); by != "" {
 		p.Title += ", " + by
 	}
@@ -139,4 +141,27 @@ func headline(text []byte) string {
 		return ""
 	}
 	return firstLine(text)
+}
+
+// readProblem converts an error response of any format into a problem document.
+func readProblem(resp *http.Response) *api.Problem {
+	data, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
+	var p api.Problem
+	if json.Unmarshal(data, &p) != nil || p.Title == "" {
+		if other := foreign(resp, data); other != nil {
+			return other
+		}
+		p = api.Problem{Title: http.StatusText(resp.StatusCode), Detail: firstLine(data)}
+	}
+	p.Status = resp.StatusCode
+	return &p
+}
+
+func isJSON(resp *http.Response) bool {
+	return strings.Contains(resp.Header.Get("Content-Type"), "json")
+}
+
+func firstLine(data []byte) string {
+	line, _, _ := bytes.Cut(bytes.TrimSpace(data), []byte("\n"))
+	return string(line[:min(len(line), 200)])
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"net/url"
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
@@ -18,71 +17,39 @@ const expectFrom = 128 << 10
 
 // UploadDataset uploads a file of size bytes, or -1 if the size is unknown. It retries only if
 // body is an io.Seeker. Retries are safe, because the same bytes are the same dataset.
-func (c *Client) UploadDataset(ctx context.Context, name string, body io.Reader, size int64) (api.Dataset, error) {
-	const method, path = http.MethodPost, "/api/v1/datasets"
+func (c *Client) UploadDataset(ctx context.Context, name string, body io.Reader, size int64) (out api.Dataset, err error) {
 	seeker, seekable := body.(io.Seeker)
 	var start int64
 	if seekable {
-		var err error
-		if start, err = seeker.Seek(0, io.SeekCurrent); err != nil {
-			seekable = false // an *os.File may be a pipe
-		}
+		start, err = seeker.Seek(0, io.SeekCurrent)
+		seekable = err == nil // an *os.File may be a pipe
 	}
-	for n := 0; ; n++ {
-		try := &revocableBody{body: body}
-		out, failure := c.tryUpload(ctx, path, name, try, size)
-		if seekable { // revoke waits for a running read, which may take forever on a pipe
-			try.revoke()
-		}
-		if failure == nil {
-			return out, nil
-		}
-		if ctx.Err() != nil || !failure.retry || !seekable || n >= c.retries {
-			return out, wrap(method, path, failure.err)
-		}
-		if sleep(ctx, n+1, failure.retryAfter) != nil {
-			return out, wrap(method, path, failure.err)
-		}
-		if _, err := seeker.Seek(start, io.SeekStart); err != nil {
-			return out, wrap(method, path, errors.Join(failure.err, err))
-		}
-	}
-}
-
-func (c *Client) tryUpload(ctx context.Context, path, name string, body *revocableBody, size int64) (api.Dataset, *tryError) {
-	var out api.Dataset
-	query := url.Values{"name": {name}}
-	if c.workspace != "" {
-		query.Set("workspace", c.workspace)
-	}
-	// body has no Close method that the transport could call: the caller must close the file.
-	req, err := c.request(ctx, http.MethodPost, path, query, body)
-	if err != nil {
-		return out, &tryError{err: err, refused: true}
-	}
-	req.Header.Set("Content-Type", "application/octet-stream")
+	k := call{method: http.MethodPost, path: "/api/v1/datasets", query: params("name", name, "workspace", c.workspace), size: size}
+	k.header, k.noRetry = map[string]string{"Content-Type": "application/octet-stream"}, !seekable
 	if size < 0 || size > expectFrom {
 		// This way, the server can refuse the upload before the body is sent. Otherwise it
 		// would reset the connection, and the client would not see the reason.
-		req.Header.Set("Expect", "100-continue")
+		k.header["Expect"] = "100-continue"
 	}
-	if size >= 0 {
-		req.ContentLength = size
-		if size == 0 {
-			req.Body = http.NoBody
+	err = c.retry(ctx, k, func() *tryError {
+		raw := &revocableBody{body: body} // it also hides Close from the transport: the caller closes the file
+		if seekable {
+			if _, err := seeker.Seek(start, io.SeekStart); err != nil {
+				return &tryError{err: err}
+			}
+			defer raw.revoke() // it waits for a running read, which may take forever on a pipe
 		}
-	}
-	resp, failure := c.send(req)
-	if failure != nil {
-		return out, failure
-	}
-	defer resp.Body.Close()
-	return out, decode(resp, &out)
+		if size != 0 {
+			k.raw = raw
+		}
+		return c.try(ctx, k, func(resp *http.Response) *tryError { return decode(resp, &out) })
+	})
+	return out, err
 }
 
 // Datasets lists the datasets, newest first.
 func (c *Client) Datasets(ctx context.Context) ([]api.Dataset, error) {
-	return list[api.Dataset](ctx, c, "/api/v1/datasets", c.inWorkspace())
+	return list[api.Dataset](ctx, c, "/api/v1/datasets", params("workspace", c.workspace))
 }
 
 // Dataset returns one dataset.
@@ -96,14 +63,12 @@ const uploadTimeout = 3 * time.Minute
 
 // transfers returns a client for transfers with presigned URLs.
 func (c *Client) transfers(moved func(int64)) transfer.Client {
-	return transfer.Client{HTTP: c.http, Tries: c.retries + 1, GiveUpAfter: uploadTimeout, Moved: moved, Backoff: func(n int) time.Duration {
-		return min(firstBackoff<<min(n, 10), maxBackoff)
-	}}
+	return transfer.Client{HTTP: c.http, Tries: c.retries + 1, GiveUpAfter: uploadTimeout, Moved: moved, Backoff: backoff}
 }
 
 // Download copies an artifact from its presigned URL to w and verifies its size and SHA-256. If
-// the connection breaks, it continues where it was, with a new URL if the old one has expired. After an error, w may have received a part
-// of the file or, with transfer.ErrCorrupt, wrong bytes.
+// the connection breaks, it continues where it was, with a new URL if the old one has expired. After an
+// error, w may have received a part of the file or, with transfer.ErrCorrupt, wrong bytes.
 func (c *Client) Download(ctx context.Context, a api.Artifact, w io.Writer) error {
 	if a.URL == "" {
 		return &CallError{"download " + a.Name, &api.Problem{Type: api.ProblemForbidden, Status: http.StatusForbidden, Title: "Forbidden",

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"net/http"
@@ -11,12 +12,7 @@ import (
 // CreateUser creates an account. With the same key, the same caller gets the same account again, with
 // a new invitation. An empty key always means a new account.
 func (c *Client) CreateUser(ctx context.Context, r api.UserRequest, key string) (api.UserReply, error) {
-	if key == "" {
-		key = rand.Text() // for retries
-	}
-	var out api.UserReply
-	err := c.do(ctx, call{method: http.MethodPost, path: "/api/v1/users", body: r, key: key}, &out)
-	return out, err
+	return fetch[api.UserReply](ctx, c, call{method: http.MethodPost, path: "/api/v1/users", body: r, header: idempotent(key)})
 }
 
 // Users lists the accounts.
@@ -31,9 +27,7 @@ func (c *Client) User(ctx context.Context, id string) (api.User, error) {
 
 // ChangeUser changes an account.
 func (c *Client) ChangeUser(ctx context.Context, id string, change api.UserChange) (api.User, error) {
-	var out api.User
-	err := c.do(ctx, call{method: http.MethodPatch, path: "/api/v1/users/" + esc(id), body: change}, &out)
-	return out, err
+	return patch[api.User](ctx, c, "/api/v1/users/"+esc(id), change)
 }
 
 // DeleteUser deletes an account.
@@ -53,7 +47,26 @@ func (c *Client) Profile(ctx context.Context) (api.Profile, error) {
 
 // ChangeProfile changes the caller's own account.
 func (c *Client) ChangeProfile(ctx context.Context, change api.ProfileChange) (api.User, error) {
-	var out api.User
-	err := c.do(ctx, call{method: http.MethodPatch, path: "/api/v1/profile", body: change}, &out)
-	return out, err
+	return patch[api.User](ctx, c, "/api/v1/profile", change)
+}
+
+// idempotent returns the header that makes a request safe to repeat. An empty key stands for a new one.
+func idempotent(key string) map[string]string {
+	return map[string]string{"Idempotency-Key": cmp.Or(key, rand.Text())}
+}
+
+// CreateToken creates a token. Retries use the same Idempotency-Key, so only one token is
+// created.
+func (c *Client) CreateToken(ctx context.Context, r api.TokenRequest) (api.TokenReply, error) {
+	return fetch[api.TokenReply](ctx, c, call{method: http.MethodPost, path: "/api/v1/tokens", body: r, header: idempotent("")})
+}
+
+// Tokens lists the tokens, newest first, without the credentials of nodes.
+func (c *Client) Tokens(ctx context.Context) ([]api.Token, error) {
+	return list[api.Token](ctx, c, "/api/v1/tokens", nil)
+}
+
+// RevokeToken revokes a token.
+func (c *Client) RevokeToken(ctx context.Context, id string) error {
+	return c.do(ctx, call{method: http.MethodDelete, path: "/api/v1/tokens/" + esc(id)}, nil)
 }
