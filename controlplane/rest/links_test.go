@@ -132,7 +132,7 @@ func TestJobConfigsShowNoSecrets(t *testing.T) {
 	again := got.JobSpec
 	again.ID = ""
 	_, err = user.SubmitJob(t.Context(), again)
-	if fields := strings.Join(faults(t, err), " "); !strings.Contains(fields, "config.hf_token") || !strings.Contains(fields, "pipeline.nodes[0].config.db_password") {
+	if fields := strings.Join(faults(t, err), " "); !strings.Contains(fields, "config.hf_token") || !strings.Contains(fields, "pipeline.stages[0].config.db_password") {
 		t.Errorf("a config with hidden secrets: names %q, %v", fields, err)
 	}
 }

@@ -160,7 +160,7 @@ func (s *Server) checkJob(view state.View, spec api.JobSpec) (state.CreateJob, [
 
 	faults = append(faults, secrets.Faults("config", spec.Config)...)
 	for i, n := range pipeline.Stages {
-		faults = append(faults, secrets.Faults(fmt.Sprintf("pipeline.nodes[%d].config", i), n.Config)...)
+		faults = append(faults, secrets.Faults(fmt.Sprintf("pipeline.stages[%d].config", i), n.Config)...)
 	}
 
 	// The job's config may contain keys for a custom stage.
@@ -250,7 +250,7 @@ func applyPolicy(view state.View, spec *api.JobSpec, nodes []api.StageSpec) (fau
 		}
 		for name := range own {
 			if strings.EqualFold(name, "preprocessing") {
-				apply(fmt.Sprintf("pipeline.nodes[%d].config", i), &nodes[i].Config)
+				apply(fmt.Sprintf("pipeline.stages[%d].config", i), &nodes[i].Config)
 				break
 			}
 		}
