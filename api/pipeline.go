@@ -54,6 +54,14 @@ type Requirements struct {
 	Labels         map[string]string `json:"labels,omitempty" doc:"labels that the node must have"`
 }
 
+// GPUCount returns how many GPUs a stage reserves. Asking for GPU memory implies at least one.
+func (r Requirements) GPUCount() int {
+	if r.GPUMemoryBytes > 0 {
+		return max(r.GPUs, 1)
+	}
+	return r.GPUs
+}
+
 // DefaultPipeline returns the chain of stages that a job without a pipeline of its own runs.
 func DefaultPipeline() Pipeline {
 	var p Pipeline

@@ -1,19 +1,21 @@
-package rest
+package inspect
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
+	"maps"
 	"slices"
 	"strconv"
 	"sync"
-
-	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/reader"
+	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
 const (
@@ -25,50 +27,79 @@ const (
 	checkPage = 100
 )
 
-// checkRoutes registers the check of a dataset.
-func (s *Server) checkRoutes() {
-	if !s.Reader.Previews() {
-		return
+// Preview reads a dataset with the code of the stages. If a job could not use it, the preview has the reason
+// in its faults. An invalid config is a problem.
+func (in Inspector) Preview(ctx context.Context, dataset string, o reader.Options) (_ *contract.Preview, advice api.TaskAdvice, _ error) {
+	config, err := contract.ParseConfig(o.Config, true)
+	if err != nil {
+		return nil, advice, problem.Field("config", "%s", err)
 	}
-	add(s, api.RoleUser, op("POST", "/api/v1/datasets/{id}/checks", tagDatasets, "check-dataset", "Check what a job would find in a dataset", func(o *huma.Operation) {
-		o.Description = "Reads the whole file with the code of the validation and the preprocessing, which takes seconds for a million rows. Lists the rows that a job would leave out or change, each with the reasons. Further pages of the same check are fast."
-	}), s.checkDataset)
-}
-
-type checkIn struct {
-	ID   string `path:"id" maxLength:"256"`
-	Body api.DatasetCheckRequest
-}
-
-func (s *Server) checkDataset(ctx context.Context, in *checkIn) (*one[api.DatasetCheck], error) {
-	from := 0
-	if in.Body.Cursor != "" {
-		var err error
-		if from, err = strconv.Atoi(in.Body.Cursor); err != nil || from < 0 {
-			return nil, problem.Field("cursor", "is %q, want the next of an earlier page", in.Body.Cursor)
+	d, err := in.view.Dataset(dataset)
+	if err != nil {
+		return nil, advice, err
+	}
+	model := reader.Model{Name: config.Model}
+	if model.Name != "" {
+		m, err := in.view.Model(model.Name)
+		if err != nil {
+			return nil, advice, problem.Field("config.model", "there is no model %q", model.Name)
+		}
+		for _, f := range m.Files {
+			if slices.Contains(contract.PreviewModelFiles, f.Name) {
+				model.Files = append(model.Files, in.files.file(f))
+			}
 		}
 	}
-	if _, err := s.view(ctx).Dataset(in.ID); err != nil {
-		return nil, err
+	data := in.files.file(api.Artifact{Name: d.Name, Size: d.Size, Bucket: api.BucketDatasets, Key: d.Key})
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(in.files.Closing, cancel)()
+	p, advice, err := in.files.Reader.Preview(ctx, in.asker(state.HomeOf(d.Workspace)), data, model, o)
+	if e, ok := errors.AsType[*contract.Error](err); ok && (e.Class == contract.ClassConfig || e.Class == contract.ClassUnsupported) {
+		return nil, advice, problem.Field("config."+e.Field, "%s", e.Message)
+	} else if err != nil {
+		return nil, advice, err
 	}
-	p, err := s.checks.get(in.ID, in.Body.Config, func() (*contract.Preview, error) {
-		p, _, err := s.preview(ctx, in.ID, reader.Options{Config: in.Body.Config, Findings: checkedRows})
-		return p, err
-	})
-	if err != nil {
-		return nil, err
+	if p.Shown == nil { // lists are empty, not null
+		p.Shown = []contract.PreviewSample{}
 	}
-	out := checkOf(p)
-	out.DatasetID = in.ID
-	limit := in.Body.Limit
-	if limit == 0 {
-		limit = checkPage
+	if p.Dropped == nil {
+		p.Dropped = map[string]int64{}
+	}
+	return p, advice, nil
+}
+
+// Check returns one page of the rows of a dataset that a job would leave out or change.
+func (in Inspector) Check(ctx context.Context, dataset string, r api.DatasetCheckRequest) (api.DatasetCheck, error) {
+	from, err := strconv.Atoi(cmp.Or(r.Cursor, "0"))
+	if err != nil || from < 0 {
+		return api.DatasetCheck{}, problem.Field("cursor", "is %q, want the next of an earlier page", r.Cursor)
+	}
+	if _, err := in.view.Dataset(dataset); err != nil { // the cache has the checks of all workspaces
+		return api.DatasetCheck{}, err
+	}
+	p := in.files.checks.get(dataset, r.Config)
+	if p == nil {
+		if p, _, err = in.Preview(ctx, dataset, reader.Options{Config: r.Config, Findings: checkedRows}); err != nil {
+			return api.DatasetCheck{}, err
+		}
+		in.files.checks.put(keptCheck{dataset, slices.Clone(r.Config), p})
+	}
+	out := api.DatasetCheck{
+		DatasetID: dataset, OK: len(p.Faults) == 0, Format: p.Format, Task: p.Task, TaskReason: p.TaskWhy, Labels: p.Labels,
+		InputColumn: p.InputColumn, LabelColumn: p.LabelColumn, ContextColumn: p.ContextColumn,
+		Rows: p.Rows, Samples: p.Samples, Tokens: p.Tokens,
+		Warnings: append([]string{}, p.Warnings...), Findings: map[string]int64{}, Faults: []api.DatasetFault{}, Items: []api.CheckedRow{},
+	}
+	maps.Copy(out.Findings, p.Findings)
+	for _, f := range p.Faults {
+		out.Faults = append(out.Faults, api.DatasetFault(f))
 	}
 	from = min(from, len(p.FoundRows))
-	to := min(from+limit, len(p.FoundRows))
-	for _, r := range p.FoundRows[from:to] {
-		row := api.CheckedRow{Row: r.Row, LeftOut: r.LeftOut, Input: r.Input, Target: r.Target}
-		for _, f := range r.Findings {
+	to := min(from+cmp.Or(r.Limit, checkPage), len(p.FoundRows))
+	for _, found := range p.FoundRows[from:to] {
+		row := api.CheckedRow{Row: found.Row, LeftOut: found.LeftOut, Input: found.Input, Target: found.Target}
+		for _, f := range found.Findings {
 			row.Findings = append(row.Findings, api.RowFinding(f))
 		}
 		out.Items = append(out.Items, row)
@@ -76,25 +107,7 @@ func (s *Server) checkDataset(ctx context.Context, in *checkIn) (*one[api.Datase
 	if to < len(p.FoundRows) {
 		out.Next = strconv.Itoa(to)
 	}
-	return &one[api.DatasetCheck]{out}, nil
-}
-
-func checkOf(p *contract.Preview) api.DatasetCheck {
-	out := api.DatasetCheck{
-		OK: len(p.Faults) == 0, Format: p.Format, Task: p.Task, TaskReason: p.TaskWhy, InputColumn: p.InputColumn, LabelColumn: p.LabelColumn, ContextColumn: p.ContextColumn,
-		Labels: p.Labels, Rows: p.Rows, Samples: p.Samples, Tokens: p.Tokens, Warnings: p.Warnings, Findings: p.Findings,
-		Faults: []api.DatasetFault{}, Items: []api.CheckedRow{},
-	}
-	if out.Warnings == nil {
-		out.Warnings = []string{}
-	}
-	if out.Findings == nil {
-		out.Findings = map[string]int64{}
-	}
-	for _, f := range p.Faults {
-		out.Faults = append(out.Faults, api.DatasetFault(f))
-	}
-	return out
+	return out, nil
 }
 
 // checkCache keeps the newest checks, so that further pages need not read the file again.
@@ -105,26 +118,26 @@ type checkCache struct {
 
 type keptCheck struct {
 	dataset string
-	config  []byte
+	config  json.RawMessage
 	preview *contract.Preview
 }
 
-func (c *checkCache) get(dataset string, config json.RawMessage, read func() (*contract.Preview, error)) (*contract.Preview, error) {
-	same := func(k keptCheck) bool { return k.dataset == dataset && bytes.Equal(k.config, config) }
-	c.mu.Lock()
-	i := slices.IndexFunc(c.kept, same)
-	if i >= 0 {
-		defer c.mu.Unlock()
-		return c.kept[i].preview, nil
-	}
-	c.mu.Unlock()
-	p, err := read()
-	if err != nil {
-		return nil, err
-	}
+func (k keptCheck) same(other keptCheck) bool {
+	return k.dataset == other.dataset && bytes.Equal(k.config, other.config)
+}
+
+func (c *checkCache) get(dataset string, config json.RawMessage) *contract.Preview {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.kept = append([]keptCheck{{dataset, slices.Clone(config), p}}, slices.DeleteFunc(c.kept, same)...)
+	if i := slices.IndexFunc(c.kept, keptCheck{dataset: dataset, config: config}.same); i >= 0 {
+		return c.kept[i].preview
+	}
+	return nil
+}
+
+func (c *checkCache) put(k keptCheck) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.kept = append([]keptCheck{k}, slices.DeleteFunc(c.kept, k.same)...)
 	c.kept = c.kept[:min(len(c.kept), keptChecks)]
-	return p, nil
 }

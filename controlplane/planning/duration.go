@@ -1,4 +1,4 @@
-package rest
+package planning
 
 import (
 	"encoding/json"
@@ -22,10 +22,10 @@ const (
 	recentJobs = 200
 )
 
-// planTime estimates how long a planned training takes on its node. It returns nil if the size of
-// the data is unknown.
-func planTime(view state.View, c contract.Config, f fitted, shape plan.Shape, model string, data api.PlanData) *api.PlanTime {
-	settled, node := f.chosen, f.node
+// estimateTime says how long a planned training run takes on its node. It returns nil without a node, or if
+// the size of the data is unknown.
+func (p Planner) estimateTime(c contract.Config, f fitted, shape plan.Shape, model string, data api.PlanData) *api.PlanTime {
+	settled, node := f.plan, f.node
 	samples, tokens, uncertain := float64(data.Samples), float64(data.Tokens), 1.0
 	if data.Tokens == 0 {
 		tokens, uncertain = float64(data.Bytes)/bytesPerToken, sizeFactor
@@ -44,8 +44,10 @@ func planTime(view state.View, c contract.Config, f fitted, shape plan.Shape, mo
 		capability = gpus[0].ComputeCapability
 	}
 	speed := plan.SpeedOf(settled, shape, f.machine, capability, average)
-	if job, measured := measuredSpeed(view, node.ID, model, settled); measured > 0 {
+	out.Basis = fmt.Sprintf("estimated from the hardware of node %s (the first job with this model measures it)", node.Name)
+	if job, measured := measuredSpeed(p.View, node.ID, model, settled); measured > 0 {
 		speed, out.MeasuredBy = plan.Speed{TokensPerSec: measured, Factor: measuredFactor}, job
+		out.Basis = fmt.Sprintf("measured on node %s by job %s", node.Name, job)
 	}
 	out.TokensPerSec = speed.TokensPerSec
 	out.Seconds = total / speed.TokensPerSec
@@ -83,28 +85,10 @@ func measuredSpeed(view state.View, node, model string, settled plan.Plan) (job 
 			continue
 		}
 		t := out.Training
-		if t.Engine == engine && t.Method == settled.Training.Method && (t.Compute == "" || t.Compute == settled.Training.Compute) && t.TokensPerSec > 0 {
+		sameCompute := t.Compute == "" || t.Compute == settled.Training.Compute
+		if t.Engine == engine && t.Method == settled.Training.Method && sameCompute && t.TokensPerSec > 0 {
 			return j.ID, t.TokensPerSec
 		}
 	}
 	return "", 0
-}
-
-// dataOf returns what is known of a job's data: what the request says, or the size of the dataset.
-func dataOf(view state.View, r api.PlanRequest) api.PlanData {
-	if r.Data != nil {
-		return *r.Data
-	}
-	if d, err := view.Dataset(r.DatasetID); err == nil && r.DatasetID != "" {
-		return api.PlanData{Bytes: d.Size}
-	}
-	return api.PlanData{}
-}
-
-// describeTime returns the basis of an estimate in words.
-func describeTime(t *api.PlanTime) string {
-	if t.MeasuredBy != "" {
-		return fmt.Sprintf("measured on node %s by job %s", t.Node, t.MeasuredBy)
-	}
-	return fmt.Sprintf("estimated from the hardware of node %s (the first job with this model measures it)", t.Node)
 }

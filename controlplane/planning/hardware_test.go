@@ -1,92 +1,80 @@
-package rest_test
+package planning_test
 
 import (
-	"encoding/json"
 	"strings"
 	"testing"
 
 	"github.com/tunemesh/tunemesh/api"
 )
 
-// Whoever says nothing about hardware gets the GPU that the mesh has, and learns why.
-func TestATrainingUsesAGPUIfANodeHasOneThatSuits(t *testing.T) {
-	m := planned(t, 64*gib)
-	c := m.client(api.RoleUser)
-	d := upload(t, c, "t.csv", "text,label\na,b\n")
-	check := func(config string, pipeline *api.Pipeline, gpus int, engine, why string) {
-		t.Helper()
-		spec := ofPEFT(config, pipeline)
-		spec.DatasetID = d.ID
-		p, err := c.PlanJob(t.Context(), api.PlanRequest{JobSpec: spec})
-		if err != nil {
-			t.Errorf("%s: %v", config, err)
-			return
-		}
-		reason := ""
-		for _, s := range theTraining(t, p).Settings {
-			if s.Field == "training.gpus" {
-				reason = s.Value + ": " + s.Reason
-			}
-		}
-		if !strings.Contains(reason, why) || why == "" && reason != "" {
-			t.Errorf("%s: the reason is %q, want %q", config, reason, why)
-		}
-		j, err := c.SubmitJob(t.Context(), spec)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, s := range j.Stages {
-			gpus := gpus
-			switch s.Kind {
-			case api.KindTraining:
-			case api.KindEvaluation:
-				gpus = min(gpus, 1)
-			default:
-				continue
-			}
-			if r := s.Requires; r.GPUs != gpus || r.Engine != engine || (r.GPUMemoryBytes > 0) != (gpus > 0) {
-				t.Errorf("%s: the %s requires %+v, want %d GPUs and %s", config, s.Name, r, gpus, engine)
+// The engine in the config becomes a requirement of the training stage only.
+func TestTheTrainingStageRequiresTheConfiguredEngine(t *testing.T) {
+	m := newMesh(t)
+	peft := requiring(api.Requirements{Engine: "peft"})
+	for name, c := range map[string]struct {
+		spec api.JobSpec
+		want string
+	}{
+		"nothing said":       {job(`{}`), "native"},
+		"auto":               {training(`"engine":"auto"`), "native"},
+		"auto with a GPU":    {job(`{}`, onGPUs(1)...), "peft"},
+		"peft":               {training(`"engine":"peft"`), "peft"},
+		"native with a GPU":  {training(`"engine":"native"`, onGPUs(1)...), "native"},
+		"the stage's config": {job(`{}`, configured("training", `{"training":{"engine":"peft"}}`)), "peft"},
+		"the pipeline's own": {job(`{}`, peft...), "peft"},
+	} {
+		_, stages := m.accepted(c.spec)
+		for _, s := range stages {
+			if want := map[string]string{"training": c.want, "evaluation": "native", "export": "native"}[s.Kind]; s.Requires.Engine != want {
+				t.Errorf("%s: stage %s requires %q, want %q", name, s.Name, s.Requires.Engine, want)
 			}
 		}
 	}
-	check(`"seed":1`, nil, 0, "native", "")
+	m.wantRefused(training(`"engine":"native"`, peft...), "pipeline.stages[0].requires.engine")
+	m.wantRefused(training(`"gpus":1`, onGPUs(2)...), "pipeline.stages[0].requires.gpus", "is 2, but training.gpus in the config is 1")
+}
 
-	bare := withPEFT(64*gib, 1, l4)
-	bare.Engines[1] = api.Engine{Name: "peft", Reason: "not installed; run tunemesh engine install peft"}
-	joined(t, m, "anna", bare)
-	check(`"seed":1`, nil, 0, "native", "0: the NVIDIA L4 of node anna cannot be used: not installed; run tunemesh engine install peft")
-
-	small := l4
-	small.MemoryBytes = 2 * gib
-	joined(t, m, "carl", withPEFT(64*gib, 1, small))
-	check(`"training":{"base_precision":"f32"}`, nil, 0, "native", "0: the model does not fit on the NVIDIA L4 of node carl")
-
-	joined(t, m, "ben", withPEFT(64*gib, 2, l4))
-	check(`"seed":1`, nil, 1, "peft", "1: the NVIDIA L4 of node ben can train the model")
-	check(`"training":{"engine":"peft"}`, nil, 1, "peft", "1: ")
-	check(`"training":{"workers":2}`, nil, 2, "peft", "2: ")
-	check(`"training":{"gpus":2}`, nil, 2, "peft", "")
-	check(`"training":{"gpus":0}`, nil, 0, "native", "")
-	check(`"training":{"engine":"native"}`, nil, 0, "native", "")
-	cores := &api.Pipeline{Stages: []api.StageSpec{{Name: "training", Requires: api.Requirements{CPUCores: 4}}}}
-	check(`"seed":1`, cores, 0, "native", "")
-
-	spec := ofPEFT(`"training":{"gpus":1}`, onGPUs(2))
-	spec.DatasetID = d.ID
-	if _, err := c.SubmitJob(t.Context(), spec); err == nil || !strings.Contains(err.Error(), "is 2, but training.gpus in the config is 1") {
-		t.Errorf("contradictory numbers of GPUs: %v", err)
+// Whoever says nothing about hardware gets the GPU that the mesh has, and learns why.
+func TestATrainingRunUsesAGPUIfANodeHasOneThatSuits(t *testing.T) {
+	card := l4(23 * gib)
+	anna, carl := withoutPEFT("anna", 64*gib, card), withPEFT("carl", 64*gib, l4(2*gib))
+	all := []api.Node{anna, carl, withPEFT("ben", 64*gib, card, card)}
+	for _, c := range []struct {
+		nodes []api.Node
+		spec  api.JobSpec
+		gpus  int
+		why   string
+	}{
+		{nil, training(``), 0, ""},
+		{[]api.Node{withPEFT("away", 64*gib, card)}, training(``), 0, ""},
+		{all[:1], training(``), 0, "0: the NVIDIA L4 of node anna cannot be used: " + notInstalled},
+		{all[:2], training(`"base_precision":"f32"`), 0, "0: the model does not fit on the NVIDIA L4 of node carl"},
+		{all, job(`{"model":"small"}`), 0, "0: the model is so small"},
+		{all, training(``), 1, "1: the NVIDIA L4 of node ben can train the model"},
+		{all, training(`"engine":"peft"`), 1, "1: "},
+		{all, training(`"workers":2`), 2, "2: "},
+		{all, training(`"gpus":2`), 2, ""},
+		{all, training(`"gpus":0`), 0, ""},
+		{all, training(`"engine":"native"`), 0, ""},
+		{all, training(``, requiring(api.Requirements{CPUCores: 4})...), 0, ""},
+	} {
+		p, stages := newMesh(t, append([]api.Node{box(64 * gib)}, c.nodes...)...).accepted(c.spec)
+		if why := settings(p)["training.gpus"]; !strings.HasPrefix(why, c.why) || c.why == "" && why != "" {
+			t.Errorf("%s: the reason is %q, want %q", c.spec.Config, why, c.why)
+		}
+		engine := map[bool]string{false: "native", true: "peft"}[c.gpus > 0]
+		for name, gpus := range map[string]int{"training": c.gpus, "evaluation": min(c.gpus, 1)} {
+			s, ok := stages[name]
+			if r := s.Requires; ok && (r.GPUs != gpus || r.Engine != engine || (r.GPUMemoryBytes > 0) != (gpus > 0)) {
+				t.Errorf("%s: the %s requires %+v, want %d GPUs and %s", c.spec.Config, name, r, gpus, engine)
+			}
+		}
 	}
 }
 
-func TestASmallModelIsNotWorthAGPU(t *testing.T) {
-	m := newMesh(t)
-	m.small(t, "small")
-	joined(t, m, "ben", withPEFT(64*gib, 1, l4))
-	p, err := m.client(api.RoleUser).PlanJob(t.Context(), api.PlanRequest{JobSpec: api.JobSpec{Config: json.RawMessage(`{"model":"small"}`)}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if s := theTraining(t, p); s.Engine != "native" || !strings.Contains(s.Settings[0].Reason, "so small") {
-		t.Errorf("%+v", s)
+func TestAShardedModelIsEvaluatedOnTheCPU(t *testing.T) {
+	_, stages := newMesh(t, withPEFT("ben", 64*gib, l4(23*gib), l4(23*gib))).accepted(training(`"gpus":2,"sharding":"fsdp"`))
+	if r := stages["evaluation"].Requires; r.GPUCount() != 0 || r.Engine != "native" {
+		t.Errorf("the evaluation requires %+v", r)
 	}
 }

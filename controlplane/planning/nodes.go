@@ -1,4 +1,4 @@
-package rest
+package planning
 
 import (
 	"cmp"
@@ -10,48 +10,70 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
 	"github.com/tunemesh/tunemesh/scheduler"
 	"github.com/tunemesh/tunemesh/trainer/plan"
 )
 
-// bestMachine returns the resources of the node with the most memory for a training run, and what
-// to tell the user about each node. If no node has the engine, it chooses among the nodes that
-// lack nothing else. If there is none either, the machine is unknown, the node is nil, and nothing
-// is refused.
-func bestMachine(nodes []api.Node, n api.StageSpec, c contract.TrainingConfig) (plan.Machine, *api.Node, []api.PlanNode) {
+// assumedLength is the assumed length of the longest sample, in tokens, if max_length is not set. The real
+// length is unknown because the data are not tokenized yet.
+const assumedLength = 512
+
+// fitted is a training run as planned for the best node.
+type fitted struct {
+	plan    plan.Plan
+	machine plan.Machine
+	node    *api.Node      // nil if none can run it
+	nodes   []api.PlanNode // what to tell the user about each
+}
+
+// fitToBest chooses the open settings of a training run for the node with the most memory. If no node has
+// the engine, it chooses among those that lack nothing else. If there is none either, the hardware is
+// unknown and nothing is refused.
+func fitToBest(nodes []api.Node, n api.StageSpec, c contract.Config, shape plan.Shape) (best fitted, err error) {
 	const lacksEngine, suitable = 1, 2
-	best, bestRank := plan.Machine{}, 0
-	var bestNode *api.Node
+	bestRank := 0
 	if n.Requires.Engine == "peft" {
-		best.Torch = torchOn(n, api.GPU{Kind: "rocm"}, c) // computes in BF16, like most GPUs today
+		best.machine.Torch = torchOn(n, api.GPU{Kind: "rocm"}, c.Training) // computes in BF16, like most GPUs today
 	}
-	list := []api.PlanNode{}
+	best.nodes = []api.PlanNode{}
 	for i := range nodes {
 		node := &nodes[i]
 		canRun, reason := suits(node, n)
-		list = append(list, api.PlanNode{Node: cmp.Or(node.Name, node.ID), CanRun: canRun, Reason: reason})
-		var m plan.Machine
-		var rank int
-		switch {
-		case canRun:
-			m, rank = machineOf(node, n, c), suitable
-		case lacksOnlyEngine(node, n):
-			m, rank = machineOf(node, n, c), lacksEngine
-			m.MemoryLabel += " once it has the engine"
-		default:
+		best.nodes = append(best.nodes, api.PlanNode{Node: nameOf(node), CanRun: canRun, Reason: reason})
+		if !canRun && !lacksOnlyEngine(node, n) {
 			continue
 		}
-		if rank > bestRank || rank == bestRank && m.Memory > best.Memory {
-			best, bestRank, bestNode = m, rank, node
+		m, rank := machineOf(node, n, c.Training), suitable
+		if !canRun {
+			m.MemoryLabel, rank = m.MemoryLabel+" once it has the engine", lacksEngine
+		}
+		if rank > bestRank || rank == bestRank && m.Memory > best.machine.Memory {
+			best.machine, best.node, bestRank = m, node, rank
 		}
 	}
-	return best, bestNode, list
+	best.plan, err = plan.ChooseSettings(c.Training, shape, best.machine, longestSample(c, shape))
+	return best, err
+}
+
+func nameOf(n *api.Node) string { return cmp.Or(n.Name, n.ID) }
+
+func longestSample(c contract.Config, shape plan.Shape) plan.Data {
+	answers := 1
+	if c.Task == preferenceTask {
+		answers = 2
+	}
+	if n := c.Preprocessing.MaxLength; n > 0 {
+		return plan.Data{Length: answers * min(n, shape.Context)}
+	}
+	return plan.Data{Length: answers * min(assumedLength, shape.Context), Assume: "assumed"}
 }
 
 // request returns what the scheduler is asked to place for a training run. Its memory is left out:
 // the plan chooses settings that fit into the memory of the best node.
 func request(n api.StageSpec) scheduler.Request {
-	return scheduler.Request{Stage: n.Name, Kind: n.Kind, Requires: api.Requirements{Engine: n.Requires.Engine, GPUs: gpusOf(n.Requires), Labels: n.Requires.Labels}}
+	requires := api.Requirements{Engine: n.Requires.Engine, GPUs: n.Requires.GPUCount(), Labels: n.Requires.Labels}
+	return scheduler.Request{Stage: n.Name, Kind: n.Kind, Requires: requires}
 }
 
 // schedulerNode returns a node as the scheduler would see it if it were connected and idle.
@@ -59,8 +81,8 @@ func schedulerNode(n *api.Node) scheduler.Node {
 	return scheduler.Node{ID: n.ID, Name: n.Name, Labels: n.Labels, Alive: true, Drain: n.Drain, Capability: n.Capability}
 }
 
-// suits reports whether a node could run the training, whatever its memory. The reason names the
-// hardware that the training would use, or what the node lacks.
+// suits reports whether a node could run a stage, whatever its memory. The reason names the
+// hardware that the stage would use, or what the node lacks.
 func suits(node *api.Node, n api.StageSpec) (ok bool, reason string) {
 	if node.Approval != "" {
 		return false, "not approved"
@@ -68,19 +90,19 @@ func suits(node *api.Node, n api.StageSpec) (ok bool, reason string) {
 	if ok, has := scheduler.Suits(schedulerNode(node), request(n)); !ok {
 		return false, has
 	}
-	engine := n.Requires.Engine
-	if gpus := gpusOf(n.Requires); engine == "peft" && gpus > 0 {
-		g := largestGPUs(node)[gpus-1]
-		return true, fmt.Sprintf("%s with %s", g.Name, plan.Bytes(g.MemoryBytes))
+	if onGPU(n) {
+		g := largestGPUs(node)[n.Requires.GPUCount()-1]
+		return true, fmt.Sprintf("%s with %s", g.Name, human.Memory(g.MemoryBytes))
 	}
-	reason = fmt.Sprintf("CPU, %s", plan.Bytes(node.Capability.MemoryBytes))
-	if i := slices.IndexFunc(node.Capability.Engines, func(e api.Engine) bool { return e.Name == engine }); i >= 0 && node.Capability.Engines[i].Version != "" {
-		reason += ", " + node.Capability.Engines[i].Version
+	reason = fmt.Sprintf("CPU, %s", human.Memory(node.Capability.MemoryBytes))
+	engines := node.Capability.Engines
+	if i := slices.IndexFunc(engines, func(e api.Engine) bool { return e.Name == n.Requires.Engine }); i >= 0 && engines[i].Version != "" {
+		reason += ", " + engines[i].Version
 	}
 	return true, reason
 }
 
-// lacksOnlyEngine reports whether a node could run the training if the engine were installed.
+// lacksOnlyEngine reports whether a node could run a stage if the engine were installed.
 func lacksOnlyEngine(node *api.Node, n api.StageSpec) bool {
 	with := *node
 	with.Capability.Engines = []api.Engine{{Name: n.Requires.Engine, Available: true}}
@@ -94,8 +116,8 @@ func machineOf(node *api.Node, n api.StageSpec, c contract.TrainingConfig) plan.
 		MemoryLabel: fmt.Sprintf("on node %s, which has the most", node.Name)}
 	if n.Requires.Engine == "peft" {
 		m.Torch = torchOn(n, api.GPU{}, c)
-		if gpus := gpusOf(n.Requires); gpus > 0 {
-			g := largestGPUs(node)[gpus-1] // the smallest of those that the training would get
+		if gpus := n.Requires.GPUCount(); gpus > 0 {
+			g := largestGPUs(node)[gpus-1] // the smallest of those that the stage would get
 			m.Torch = torchOn(n, g, c)
 			m.Memory, m.MemoryLabel = g.MemoryBytes, fmt.Sprintf("on %s of node %s, which has the largest", g.Name, node.Name)
 		}
@@ -117,7 +139,7 @@ func machineOf(node *api.Node, n api.StageSpec, c contract.TrainingConfig) plan.
 // torchOn returns how peft computes on a GPU, or on the CPU if the stage reserves no GPU.
 func torchOn(n api.StageSpec, g api.GPU, c contract.TrainingConfig) *plan.Torch {
 	accelerator, known := contract.AcceleratorFor(g.Kind)
-	if gpusOf(n.Requires) == 0 || !known {
+	if n.Requires.GPUCount() == 0 || !known {
 		return plan.TorchOn("cpu", false, c)
 	}
 	version, _, _ := strings.Cut(g.ComputeCapability, ".")
@@ -127,29 +149,8 @@ func torchOn(n api.StageSpec, g api.GPU, c contract.TrainingConfig) *plan.Torch 
 
 // largestGPUs returns a node's GPUs, the one with the most memory first.
 func largestGPUs(node *api.Node) []api.GPU {
-	return slices.SortedStableFunc(slices.Values(node.Capability.GPUs), func(a, b api.GPU) int { return cmp.Compare(b.MemoryBytes, a.MemoryBytes) })
-}
-
-// gpusOf returns how many GPUs a stage reserves.
-func gpusOf(r api.Requirements) int {
-	if r.GPUMemoryBytes > 0 {
-		return max(r.GPUs, 1)
-	}
-	return r.GPUs
-}
-
-// tooFewGPUs returns an error if a training run has more workers than GPUs.
-func tooFewGPUs(c contract.TrainingConfig, n api.StageSpec) (api.FieldError, bool) {
-	gpus := gpusOf(n.Requires)
-	if n.Requires.Engine != "peft" || gpus == 0 || c.Workers <= gpus {
-		return api.FieldError{}, false
-	}
-	field := "requires.gpus"
-	if c.GPUs > 0 {
-		field = gpusField
-	}
-	return api.FieldError{Field: "training.workers",
-		Message: fmt.Sprintf("is %d, but each worker needs a GPU and the stage reserves only %d: set %s to %d, or this to %d", c.Workers, gpus, field, c.Workers, gpus)}, true
+	byMemory := func(a, b api.GPU) int { return cmp.Compare(b.MemoryBytes, a.MemoryBytes) }
+	return slices.SortedStableFunc(slices.Values(node.Capability.GPUs), byMemory)
 }
 
 // waitReason returns why a stage that is submitted now would have to wait, in the scheduler's

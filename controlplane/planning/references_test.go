@@ -1,138 +1,59 @@
-package rest_test
+package planning_test
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/api/client"
-	"github.com/tunemesh/tunemesh/api/contract"
-	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
-// small registers a small model with a valid config.json.
-func (m *mesh) small(t *testing.T, name string) {
-	t.Helper()
-	config := []byte(`{"hidden_size":64,"intermediate_size":128,"num_hidden_layers":2,"num_attention_heads":4,"num_key_value_heads":2,"vocab_size":500,"max_position_embeddings":128,"torch_dtype":"float32"}`)
-	a, err := m.store.PutBytes(t.Context(), api.BucketModels, "base/"+name+"/config.json", config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	a.Name = "config.json"
-	if _, err := m.node.Apply(t.Context(), state.CreateModel{Model: api.Model{Name: name, Architecture: "LlamaForCausalLM", SHA256: name, Files: []api.Artifact{a}}}); err != nil {
-		t.Fatal(err)
-	}
-}
+var adapterFiles = []string{"adapter/adapter_config.json", "adapter/adapter_model.safetensors"}
 
-// training submits a job with a single training stage.
-func training(t *testing.T, user *client.Client, dataset, config string) api.JobDetail {
-	t.Helper()
-	j, err := user.SubmitJob(t.Context(), trainingSpec(dataset, config))
-	if err != nil {
-		t.Fatal(err)
+// Reading an adapter costs a process, so a request does it once however many stages continue from it.
+func TestStagesInheritTheSettingsOfTheirAdapter(t *testing.T) {
+	m := newMesh(t, box(8*gib))
+	first := m.trained("billion", `{}`, adapterFiles...)
+	spec := training(fmt.Sprintf(`"init_adapter":%q`, first),
+		api.StageSpec{Name: "a", Kind: api.KindTraining}, api.StageSpec{Name: "b", Kind: api.KindTraining})
+	p, err := m.planner().Plan(t.Context(), api.PlanRequest{JobSpec: spec})
+	if err != nil || len(p.Stages) != 2 || m.adapterReads != 1 {
+		t.Fatalf("%d reads, %+v, %v", m.adapterReads, p, err)
 	}
-	return j
-}
-
-func trainingSpec(dataset, config string) api.JobSpec {
-	return api.JobSpec{DatasetID: dataset, Config: json.RawMessage(config), Pipeline: &api.Pipeline{Stages: []api.StageSpec{{Name: "training"}}}}
-}
-
-// trained runs a job's training as a node would, with the given files as its artifacts.
-func trained(t *testing.T, agent *client.Client, index uint64, files map[string]string) uint64 {
-	t.Helper()
-	set := wantWork(t, agent, index, 1)
-	fence := set.Attempts[0].Fence
-	report := api.AttemptReport{State: api.AttemptSucceeded, Output: json.RawMessage(`{}`), Artifacts: put(t, agent, fence, "", files)}
-	if err := agent.ReportAttempt(t.Context(), fence, report); err != nil {
-		t.Fatal(err)
-	}
-	return wantWork(t, agent, set.Index, 0).Index
-}
-
-const adapterConfig = `{"peft_type":"LORA","r":3,"lora_alpha":5,"use_rslora":true,"target_modules":["v_proj","q_proj"]}`
-
-// A job with init_adapter gets the files of that adapter as inputs, and its plan lists the
-// settings that it takes over.
-func TestAJobWithInitAdapterGetsTheAdaptersFiles(t *testing.T) {
-	m := newMesh(t)
-	m.small(t, "small")
-	user, agent := m.client(api.RoleUser), m.client(api.RoleNode)
-	d := upload(t, user, "t.csv", "text,label\na,b\n")
-	join(t, agent)
-	first := training(t, user, d.ID, `{"model":"small"}`)
-	files := map[string]string{"adapter/adapter_config.json": adapterConfig, "adapter/adapter_model.safetensors": "weights", "log.json": "{}"}
-	index := trained(t, agent, 0, files)
-
-	config := fmt.Sprintf(`{"model":"small","training":{"init_adapter":%q}}`, first.ID)
-	p, err := user.PlanJob(t.Context(), api.PlanRequest{JobSpec: trainingSpec("", config)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	told := map[string]string{}
-	for _, s := range p.Stages[0].Settings {
-		told[s.Field] = s.Value
-	}
-	for field, want := range map[string]string{"training.init_adapter": first.ID, "training.rank": "3", "training.alpha": "5", "training.use_rslora": "true", "training.target_modules": "q_proj,v_proj"} {
-		if told[field] != want {
-			t.Errorf("the plan says %s is %q, want %q", field, told[field], want)
+	inherited := map[string]string{"init_adapter": first, "rank": "3", "alpha": "5", "use_rslora": "true", "target_modules": "q_proj,v_proj"}
+	for field, want := range inherited {
+		if got := settings(p.Stages[1])["training."+field]; !strings.HasPrefix(got, want+": ") {
+			t.Errorf("the plan says %s is %q, want %s", field, got, want)
 		}
 	}
-
-	training(t, user, d.ID, config)
-	a := wantWork(t, agent, index, 1).Attempts[0]
-	var got []string
-	for _, in := range a.Inputs {
-		if in.Stage != contract.AdapterInputs {
-			continue
-		}
-		var data strings.Builder
-		if err := agent.Download(t.Context(), in.Artifact, &data); err != nil || data.String() != files[in.Name] {
-			t.Errorf("%s holds %q, %v", in.Name, data.String(), err)
-		}
-		got = append(got, in.Name)
-	}
-	if want := []string{"adapter/adapter_config.json", "adapter/adapter_model.safetensors"}; !slices.Equal(got, want) {
-		t.Errorf("the training is given %v, want %v", got, want)
+	if c, err := m.planner().Submit(t.Context(), spec); err != nil || !slices.Equal(c.Continues, []string{first}) {
+		t.Errorf("continues %v, %v", c.Continues, err)
 	}
 }
 
-// An unsuitable init_adapter is refused at submit, with the field and the reason.
-func TestAnAdapterThatCannotBeContinuedIsRefusedAtSubmit(t *testing.T) {
-	m := newMesh(t)
-	m.small(t, "small")
-	m.small(t, "other")
-	user, agent := m.client(api.RoleUser), m.client(api.RoleNode)
-	d := upload(t, user, "t.csv", "text,label\na,b\n")
-	join(t, agent)
-	first := training(t, user, d.ID, `{"model":"small"}`)
-	index := trained(t, agent, 0, map[string]string{"adapter/adapter_config.json": adapterConfig, "adapter/adapter_model.safetensors": "weights"})
-	whole := training(t, user, d.ID, `{"model":"small","training":{"method":"full"}}`)
-	trained(t, agent, index, map[string]string{"full/config.json": "{}"})
-	running := training(t, user, d.ID, `{"model":"small"}`)
-
-	for name, c := range map[string]struct {
-		config, field, words string
-	}{
-		"a folder":         {`{"model":"small","training":{"init_adapter":"/srv/adapter"}}`, "init_adapter", "want the id of a job"},
-		"no such job":      {`{"model":"small","training":{"init_adapter":"job_01JDCK3V5W8M2N4P6Q7R8S9T0V"}}`, "init_adapter", "there is no job"},
-		"full fine-tuning": {fmt.Sprintf(`{"model":"small","training":{"init_adapter":%q}}`, whole.ID), "init_adapter", "made no adapter"},
-		"not finished":     {fmt.Sprintf(`{"model":"small","training":{"init_adapter":%q}}`, running.ID), "init_adapter", "not made an adapter yet: stage training is"},
-		"another model":    {fmt.Sprintf(`{"model":"other","training":{"init_adapter":%q}}`, first.ID), "init_adapter", "trained on model small and this job uses model other"},
-		"another rank":     {fmt.Sprintf(`{"model":"small","training":{"rank":8,"init_adapter":%q}}`, first.ID), "rank", "is 8, but the initial adapter was trained with 3"},
-		"full on top":      {fmt.Sprintf(`{"model":"small","training":{"method":"full","init_adapter":%q}}`, first.ID), "init_adapter", "method full"},
-		"other modules":    {fmt.Sprintf(`{"model":"small","training":{"target_modules":["k_proj"],"init_adapter":%q}}`, first.ID), "target_modules", "is k_proj, but the initial adapter was trained with q_proj,v_proj"},
-		"scaled anew":      {fmt.Sprintf(`{"model":"small","training":{"use_rslora":false,"init_adapter":%q}}`, first.ID), "use_rslora", "is false"},
-		"another factor":   {fmt.Sprintf(`{"model":"small","training":{"alpha":6,"init_adapter":%q}}`, first.ID), "alpha", "is 6, but"},
+func TestAnAdapterThatCannotBeContinuedIsRefused(t *testing.T) {
+	m := newMesh(t, box(8*gib))
+	first := m.trained("billion", `{}`, adapterFiles...)
+	for _, c := range []struct{ adapter, more, field, words string }{
+		{"/srv/adapter", ``, "init_adapter", "want the id of a job"},
+		{"job_01JDCK3V5W8M2N4P6Q7R8S9T0V", ``, "init_adapter", "there is no job"},
+		{m.trained("billion", `{}`, "full/config.json"), ``, "init_adapter", "made no adapter"},
+		{m.start("billion"), ``, "init_adapter", "not made an adapter yet: stage training is"},
+		{m.trained("small", `{}`, adapterFiles...), ``, "init_adapter", "trained on model small and this job uses model billion"},
+		{first, `,"method":"full"`, "init_adapter", "method full"},
+		{first, `,"rank":8`, "rank", "is 8, but the initial adapter was trained with 3"},
+		{first, `,"target_modules":["k_proj"]`, "target_modules", "is k_proj, but the initial adapter was trained with q_proj,v_proj"},
+		{first, `,"use_rslora":false`, "use_rslora", "is false"},
+		{first, `,"alpha":6`, "alpha", "is 6, but"},
 	} {
-		_, err := user.SubmitJob(t.Context(), trainingSpec(d.ID, c.config))
-		var p *api.Problem
-		if !errors.As(err, &p) || len(p.Errors) != 1 || p.Errors[0].Field != "config.training."+c.field || !strings.Contains(p.Errors[0].Message, c.words) {
-			t.Errorf("%s: %v", name, err)
-		}
+		m.wantRefused(training(fmt.Sprintf(`"init_adapter":%q`, c.adapter)+c.more), "config.training."+c.field, c.words)
 	}
+}
+
+func TestOnlyATunedModelCanBeServed(t *testing.T) {
+	m := newMesh(t)
+	config := fmt.Sprintf(`{"inference":{"job":%q}}`, m.start("small"))
+	m.wantRefused(job(config, api.StageSpec{Name: "inference"}), "config.inference.job", "has not tuned a model")
+	m.wantRefused(job("", configured("inference", config)), "pipeline.stages[0].config.inference.job", "has not tuned a model")
 }

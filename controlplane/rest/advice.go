@@ -120,7 +120,7 @@ func (s *Server) detectTask(ctx context.Context, in *detectIn) (*one[api.TaskAdv
 	var err error
 	switch {
 	case b.DatasetID != "" && s.Reader.Previews():
-		_, out, err = s.preview(ctx, b.DatasetID, reader.Options{Samples: 20, Findings: 200, Advise: true, Compare: true})
+		_, out, err = s.inspector(ctx).Preview(ctx, b.DatasetID, reader.Options{Samples: 20, Findings: 200, Advise: true, Compare: true})
 	case len(b.Samples) > 0:
 		var lines bytes.Buffer
 		for i, row := range b.Samples {
@@ -129,9 +129,9 @@ func (s *Server) detectTask(ctx context.Context, in *detectIn) (*one[api.TaskAdv
 			}
 			lines.WriteByte('\n')
 		}
-		out, err = s.Reader.Detect(ctx, s.asker(ctx, ""), "samples.jsonl", lines.Bytes())
+		out, err = s.inspector(ctx).Detect(ctx, "samples.jsonl", lines.Bytes())
 	case b.Text != "":
-		out, err = s.Reader.Detect(ctx, s.asker(ctx, ""), cmp.Or(b.Name, "data"), []byte(b.Text))
+		out, err = s.inspector(ctx).Detect(ctx, cmp.Or(b.Name, "data"), []byte(b.Text))
 	default:
 		return nil, problem.Field("samples", "is missing: send some rows, the beginning of a file as text, or a dataset_id")
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/controlplane/planning"
 	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/reader"
 	"github.com/tunemesh/tunemesh/internal/assistant"
@@ -25,9 +25,9 @@ const defaultMinutes = 30
 type suggestIn struct{ Body api.ConfigRequest }
 
 func (s *Server) suggestConfig(ctx context.Context, in *suggestIn) (*one[api.ConfigAdvice], error) {
-	fixed, faults := checkConfig("config", in.Body.Config, true)
-	if len(faults) > 0 {
-		return nil, problem.Invalid(faults...)
+	fixed, err := planning.CheckConfig(in.Body.Config)
+	if err != nil {
+		return nil, err
 	}
 	if t := in.Body.TaskType; t != "" && !slices.Contains(contract.Tasks, t) {
 		return nil, problem.Field("task_type", "is %q, want one of %s", t, strings.Join(contract.Tasks, ", "))
@@ -74,7 +74,7 @@ func (s *Server) sizeOf(ctx context.Context, r api.ConfigRequest) (api.PlanData,
 		data.Samples = size.Samples
 		return size, data, nil
 	}
-	p, found, err := s.preview(ctx, r.DatasetID, reader.Options{Config: r.Config, Samples: 20, Advise: true})
+	p, found, err := s.inspector(ctx).Preview(ctx, r.DatasetID, reader.Options{Config: r.Config, Samples: 20, Advise: true})
 	if err != nil {
 		return api.PlanData{}, data, err
 	}
@@ -142,52 +142,32 @@ func patchesOf(findings []api.AdviceFinding) (out []json.RawMessage) {
 	return out
 }
 
-// planned is the plan of a training with one base model.
-type planned struct {
-	plan plan.Plan
-	time *api.PlanTime
-	node string
-}
-
 // candidates plans the training with every base model of the mesh, and with those that could be pulled.
-func (s *Server) candidates(ctx context.Context, workspace string, config json.RawMessage, size api.PlanData) ([]assistant.Candidate, map[string]planned, error) {
+func (s *Server) candidates(ctx context.Context, workspace string, config json.RawMessage, size api.PlanData) ([]assistant.Candidate, map[string]planning.Trial, error) {
 	c, err := contract.ParseConfig(config, false)
 	if err != nil {
 		return nil, nil, problem.Field("config", "%s", err)
 	}
 	c = c.WithDefaults()
-	pipeline := api.DefaultPipeline()
-	if faults := requireEngines(config, &pipeline); len(faults) > 0 {
-		return nil, nil, problem.Invalid(faults...)
-	}
-	pipeline = pipeline.Normalize()
-	stage := pipeline.Stages[slices.IndexFunc(pipeline.Stages, func(n api.StageSpec) bool { return n.Kind == api.KindTraining })]
 	view := s.view(ctx)
-	nodes := view.Nodes()
-	plans := map[string]planned{}
+	planner := s.planner(ctx, view)
+	plans := map[string]planning.Trial{}
 	var out []assistant.Candidate
 	consider := func(one assistant.Candidate, shape plan.Shape) {
-		training := stage
-		best, err := s.fit(nodes, workspace, &training, api.Requirements{}, c, shape)
-		var misfit *contract.Error
-		if errors.As(err, &misfit) {
-			one.Misfit = fmt.Sprintf("does not fit: needs %s of memory", plan.Bytes(best.chosen.Estimate.Total()))
+		p := planner.Try(workspace, c, one.Model, shape, size)
+		one.MemoryBytes = p.Plan.Estimate.Total()
+		if !p.Fits {
+			one.Misfit = fmt.Sprintf("does not fit: needs %s of memory", plan.Bytes(one.MemoryBytes))
 		}
-		one.MemoryBytes = best.chosen.Estimate.Total()
-		p := planned{plan: best.chosen}
-		if best.node != nil {
-			p.node = cmp.Or(best.node.Name, best.node.ID)
-			if p.time = planTime(view, c, best, shape, one.Model, size); p.time != nil {
-				p.time.Basis = describeTime(p.time)
-				one.Seconds = p.time.Seconds
-			}
+		if p.Time != nil {
+			one.Seconds = p.Time.Seconds
 		}
 		plans[one.Model] = p
 		out = append(out, one)
 	}
 	sources := map[string]bool{}
 	for _, m := range view.Models() {
-		shape, err := s.modelShape(ctx, view, m.Name)
+		shape, err := planner.Files.Shape(ctx, m)
 		if err != nil {
 			s.Log.Info("cannot plan with a base model now", "model", m.Name, "error", err)
 			continue
@@ -214,7 +194,7 @@ func (s *Server) candidates(ctx context.Context, workspace string, config json.R
 }
 
 // suggestion puts the parts of the advice together. The first candidate is the suggested model.
-func suggestion(list []assistant.Candidate, plans map[string]planned, findings []api.AdviceFinding, fixed contract.Config, config json.RawMessage) api.ConfigAdvice {
+func suggestion(list []assistant.Candidate, plans map[string]planning.Trial, findings []api.AdviceFinding, fixed contract.Config, config json.RawMessage) api.ConfigAdvice {
 	out := api.ConfigAdvice{Settings: []api.PlanSetting{}, Choices: []api.ModelChoice{}}
 	c, _ := contract.ParseConfig(config, false)
 	c = c.WithDefaults()
@@ -234,10 +214,10 @@ func suggestion(list []assistant.Candidate, plans map[string]planned, findings [
 	}
 	best := list[0]
 	p := plans[best.Model]
-	t := p.plan.Training
-	out.Model, out.BatchSize, out.LearningRate, out.Precision = best.Model, t.BatchSize, t.LearningRate, p.plan.Run.Precision
-	out.Device, out.MemoryBytes, out.Time = p.node, best.MemoryBytes, p.time
-	for _, st := range p.plan.Settings {
+	t := p.Plan.Training
+	out.Model, out.BatchSize, out.LearningRate, out.Precision = best.Model, t.BatchSize, t.LearningRate, p.Plan.Run.Precision
+	out.Device, out.MemoryBytes, out.Time = p.Node, best.MemoryBytes, p.Time
+	for _, st := range p.Plan.Settings {
 		out.Settings = append(out.Settings, api.PlanSetting(st))
 		if st.Field == "training.compute" {
 			out.Precision = st.Value
@@ -254,8 +234,8 @@ func suggestion(list []assistant.Candidate, plans map[string]planned, findings [
 	}
 	out.ConfigPatch = patch
 	message := fmt.Sprintf("tune %s for %d epochs with rank %d", best.Model, out.Epochs, out.Rank)
-	if p.time != nil {
-		message += fmt.Sprintf(", which takes about %s on %s and needs %s of memory", assistant.Duration(p.time.Seconds), p.node, plan.Bytes(best.MemoryBytes))
+	if p.Time != nil {
+		message += fmt.Sprintf(", which takes about %s on %s and needs %s of memory", assistant.Duration(p.Time.Seconds), p.Node, plan.Bytes(best.MemoryBytes))
 	}
 	first := api.AdviceFinding{Rule: "model_choice", Message: message, Fix: "it is " + best.Note, Confidence: 0.75, ConfigPatch: patch}
 	out.Findings = append([]api.AdviceFinding{first}, findings...)

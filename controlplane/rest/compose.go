@@ -9,6 +9,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/controlplane/planning"
 	"github.com/tunemesh/tunemesh/controlplane/secrets"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
@@ -62,7 +63,7 @@ func describe(view state.View, a api.Attempt) (api.Assignment, api.Stage, error)
 		return out, stage, err
 	}
 	out.Stage, out.Priority = stage.StageSpec, job.Priority
-	if out.Config, err = stageConfig(job, stage); err != nil {
+	if out.Config, err = planning.StageConfig(job, stage); err != nil {
 		return out, stage, err
 	}
 	for _, before := range view.Ancestors(stage) {
@@ -76,8 +77,7 @@ func describe(view state.View, a api.Attempt) (api.Assignment, api.Stage, error)
 			out.Inputs = append(out.Inputs, api.StageArtifact{Stage: before.Name, Artifact: artifact})
 		}
 	}
-	addAdapter(view, stage, &out)
-	addTuned(view, stage, &out)
+	out.Inputs = append(out.Inputs, planning.ReferencedInputs(view, stage.Kind, out.Config)...)
 	return out, stage, addSources(view, job, &out)
 }
 
@@ -126,20 +126,6 @@ func addSources(view state.View, job api.Job, out *api.Assignment) error {
 		}
 	}
 	return nil
-}
-
-// stageConfig returns the job's config, overlaid with the stage's config and with the model
-// that was chosen when the job was submitted.
-func stageConfig(job api.Job, stage api.Stage) (json.RawMessage, error) {
-	merged, err := overlay(job.Config, stage.Config)
-	if err != nil || job.Model == "" {
-		return merged, err
-	}
-	name, err := json.Marshal(map[string]string{"model": job.Model})
-	if err != nil {
-		return nil, err
-	}
-	return overlay(merged, name)
 }
 
 func (s *Server) newestCheckpoint(ctx context.Context, stage api.Stage) (*api.Checkpoint, error) {

@@ -18,6 +18,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/catalog"
 	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
@@ -118,8 +119,8 @@ func (s *Server) createDeployment(ctx context.Context, in *createDeploymentIn) (
 func servedModel(view state.View, name string) (base string, size int64, err error) {
 	base = name
 	if j, err := view.Job(name); err == nil {
-		if _, ok := tunedFiles(view, j.ID); !ok {
-			return "", 0, problem.Field("model", "is job %s, which has not tuned a model", j.ID)
+		if _, err := catalog.TunedFiles(view, j.ID); err != nil {
+			return "", 0, problem.Field("model", "%v", err)
 		}
 		base = j.Model
 	}
@@ -133,40 +134,6 @@ func servedModel(view state.View, name string) (base string, size int64, err err
 		}
 	}
 	return base, size, nil
-}
-
-// tunedFiles returns the artifacts with the tuned model of a job, as its training made them.
-func tunedFiles(view state.View, job string) (files []api.Artifact, ok bool) {
-	stages, err := view.Stages(job)
-	if err != nil {
-		return nil, false
-	}
-	for _, st := range stages {
-		if st.Kind != api.KindTraining || !st.State.Done() {
-			continue
-		}
-		for _, a := range st.Artifacts {
-			if strings.HasPrefix(a.Name, "adapter/") || strings.HasPrefix(a.Name, "full/") {
-				files = append(files, a)
-			}
-		}
-	}
-	return files, len(files) > 0
-}
-
-// addTuned adds the tuned model of another job to the input of a stage that serves it.
-func addTuned(view state.View, stage api.Stage, out *api.Assignment) {
-	if stage.Kind != api.KindInference {
-		return
-	}
-	config, err := contract.ParseConfig(out.Config, false)
-	if err != nil || config.Inference.Job == "" {
-		return
-	}
-	files, _ := tunedFiles(view, config.Inference.Job) // without them, the stage says what is missing
-	for _, a := range files {
-		out.Inputs = append(out.Inputs, api.StageArtifact{Stage: contract.TunedInputs, Artifact: a})
-	}
 }
 
 // deployments returns the deployments, newest first.

@@ -200,7 +200,7 @@ func (s *Server) resumeJob(ctx context.Context, in *resumeIn) (*one[api.JobDetai
 	if j, err := view.Job(in.ID); err == nil {
 		home := state.HomeOf(j.Workspace)
 		stages, _ := view.Stages(in.ID)
-		onGPU := slices.ContainsFunc(stages, func(st api.Stage) bool { return !st.State.Done() && gpusOf(st.Requires) > 0 })
+		onGPU := slices.ContainsFunc(stages, func(st api.Stage) bool { return !st.State.Done() && st.Requires.GPUCount() > 0 })
 		if err := s.quotas.CheckJob(view, home, onGPU); err != nil {
 			return nil, err
 		}

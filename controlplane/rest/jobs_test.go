@@ -38,44 +38,6 @@ func faults(t *testing.T, err error) []string {
 	return out
 }
 
-func TestSubmittingReportsEveryError(t *testing.T) {
-	m := newMesh(t)
-	c := m.client(api.RoleUser)
-	d := upload(t, c, "t.csv", "text,label\na,b\n")
-	pipeline := func(nodes ...api.StageSpec) *api.Pipeline { return &api.Pipeline{Stages: nodes} }
-	cases := []struct {
-		name string
-		spec api.JobSpec
-		want []string
-	}{
-		{"no dataset", api.JobSpec{}, []string{"dataset_id"}},
-		{"unknown dataset", api.JobSpec{DatasetID: "ds_nothing"}, []string{"dataset_id"}},
-		{"bad id", api.JobSpec{ID: "../x", DatasetID: d.ID}, []string{"id"}},
-		{"misspelt config", api.JobSpec{DatasetID: d.ID, Config: json.RawMessage(`{"trainig":{}}`)}, []string{"config.trainig"}},
-		{"wrong type", api.JobSpec{DatasetID: d.ID, Config: json.RawMessage(`{"training":{"rank":"x"}}`)}, []string{"config.training.rank"}},
-		{"out of range", api.JobSpec{DatasetID: d.ID, Config: json.RawMessage(`{"training":{"rank":5000,"epochs":-2}}`)}, []string{"config.training.rank", "config.training.epochs"}},
-		{"config is no object", api.JobSpec{DatasetID: d.ID, Config: json.RawMessage(`[1]`)}, []string{"config"}},
-		{"unknown model", api.JobSpec{DatasetID: d.ID, Config: json.RawMessage(`{"model":"gpt"}`)}, []string{"config.model"}},
-		{"stage's config", api.JobSpec{DatasetID: d.ID, Pipeline: pipeline(api.StageSpec{Name: "training", Config: json.RawMessage(`{"training":{"rank":5000}}`)})}, []string{"pipeline.stages[0].config.training.rank"}},
-		{"cycle", api.JobSpec{DatasetID: d.ID, Pipeline: &api.Pipeline{Stages: []api.StageSpec{{Name: "a", Command: []string{"x"}}, {Name: "b", Command: []string{"x"}}}, Edges: []api.Edge{{From: "a", To: "b"}, {From: "b", To: "a"}}}}, []string{"pipeline.edges"}},
-		{"several at once", api.JobSpec{Config: json.RawMessage(`{"model":"gpt"}`), Pipeline: pipeline(api.StageSpec{Name: "nope"})}, []string{"pipeline.stages[0].command", "dataset_id", "config.model"}},
-	}
-	for _, tc := range cases {
-		t.Run(tc.name, func(t *testing.T) {
-			_, err := c.SubmitJob(t.Context(), tc.spec)
-			if got := faults(t, err); !slices.Equal(got, tc.want) {
-				t.Errorf("names %v, want %v\n%v", got, tc.want, err)
-			}
-		})
-	}
-	t.Run("custom stages may have keys of their own", func(t *testing.T) {
-		j, err := c.SubmitJob(t.Context(), api.JobSpec{DatasetID: d.ID, Config: json.RawMessage(`{"mine":1}`), Pipeline: pipeline(api.StageSpec{Name: "a", Command: []string{"true"}})})
-		if err != nil || len(j.Stages) != 1 {
-			t.Errorf("%+v, %v", j, err)
-		}
-	})
-}
-
 func TestARepeatedSubmitIsTheSameJob(t *testing.T) {
 	m := newMesh(t)
 	c := m.client(api.RoleUser)

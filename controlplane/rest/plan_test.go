@@ -2,10 +2,8 @@ package rest_test
 
 import (
 	"encoding/json"
-	"errors"
-	"strings"
+	"slices"
 	"testing"
-	"time"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/state"
@@ -61,8 +59,7 @@ func TestAPlanSaysWhatAJobWouldDo(t *testing.T) {
 	}
 }
 
-// A submitted training reserves the planned memory. One that fits on no node is refused with
-// the field and settings that would fit.
+// A submitted training run reserves the planned memory. One that fits on no node is refused.
 func TestASubmitReservesItsMemoryOrIsRefused(t *testing.T) {
 	m := planned(t, 8<<30)
 	c := m.client(api.RoleUser)
@@ -76,72 +73,9 @@ func TestASubmitReservesItsMemoryOrIsRefused(t *testing.T) {
 			t.Errorf("stage %s requires %d bytes", s.Name, b)
 		}
 	}
-	for _, tc := range []struct{ config, field, hint string }{
-		{`{"model":"billion","training":{"method":"full"}}`, "config.training.method", "training.method=lora"},
-		{`{"model":"billion","training":{"batch_size":256},"preprocessing":{"max_length":2048}}`, "config.training.batch_size", "training.batch_size="},
-	} {
-		spec := api.JobSpec{DatasetID: d.ID, Config: json.RawMessage(tc.config)}
-		_, err := c.SubmitJob(t.Context(), spec)
-		var p *api.Problem
-		if !errors.As(err, &p) || p.Status != 422 || len(p.Errors) != 1 || p.Errors[0].Field != tc.field || !strings.Contains(p.Errors[0].Message, tc.hint) || !strings.Contains(p.Errors[0].Message, "on node box") {
-			t.Errorf("%s: %v", tc.config, err)
-		}
-		if _, perr := c.PlanJob(t.Context(), api.PlanRequest{JobSpec: spec}); perr == nil || !strings.HasSuffix(perr.Error(), p.Errors[0].Error()) {
-			t.Errorf("the plan says %v, the submit %v", perr, err)
-		}
-	}
-	// If the pipeline sets the field, the error has its path in the pipeline.
-	_, err = c.SubmitJob(t.Context(), api.JobSpec{DatasetID: d.ID, Config: json.RawMessage(`{"model":"billion"}`),
-		Pipeline: &api.Pipeline{Stages: []api.StageSpec{{Name: "training", Config: json.RawMessage(`{"training":{"method":"full"}}`)}}}})
-	if got := faults(t, err); len(got) != 1 || got[0] != "pipeline.stages[0].config.training.method" {
-		t.Errorf("%v", got)
-	}
-}
-
-func TestAPlanSaysHowLongTheTrainingTakes(t *testing.T) {
-	m := planned(t, 8<<30)
-	c := m.client(api.RoleUser)
-	request := api.PlanRequest{JobSpec: api.JobSpec{Config: json.RawMessage(`{"model":"billion","preprocessing":{"max_length":64}}`)}}
-	estimate := func() *api.PlanTime {
-		t.Helper()
-		p, err := c.PlanJob(t.Context(), request)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return p.Stages[0].Time
-	}
-	if got := estimate(); got != nil {
-		t.Errorf("without data: %+v", got)
-	}
-	request.Data = &api.PlanData{Samples: 1000, Tokens: 50_000}
-	got := estimate()
-	if got == nil || got.Tokens != 160_000 || got.Node != "box" || got.MeasuredBy != "" || !strings.Contains(got.Basis, "hardware") { // four epochs of 80 %
-		t.Fatalf("estimated: %+v", got)
-	}
-	if got.AtLeast >= got.Seconds || got.AtMost <= got.Seconds || got.Seconds < 10*60 || got.Seconds > 10*3600 {
-		t.Errorf("a billion parameters on four cores: %+v", got)
-	}
-	request.Data = &api.PlanData{Bytes: 150_000}
-	if rough := estimate(); rough == nil || rough.AtMost/rough.AtLeast <= got.AtMost/got.AtLeast {
-		t.Errorf("from the size of the file: %+v", rough)
-	}
-
-	// A job has trained the model on this node.
-	job := state.CreateJob{Spec: api.JobSpec{ID: "job_01JD0000000000000000000001"}, Model: "billion", At: time.Now(),
-		Pipeline: api.Pipeline{Stages: []api.StageSpec{{Name: "training", Kind: api.KindTraining, MaxAttempts: 1}}}}
-	placed, err := m.node.Apply(t.Context(), job)
-	if err == nil {
-		placed, err = m.node.Apply(t.Context(), state.PlaceAttempts{Placements: []state.Placement{{JobID: job.Spec.ID, Stage: "training", NodeID: "n-plan", At: time.Now()}}})
-	}
-	if err != nil || placed.Errs[0] != nil {
-		t.Fatal(err, placed.Errs)
-	}
-	report := api.AttemptReport{State: api.AttemptSucceeded, Output: json.RawMessage(`{"training":{"engine":"native","method":"lora","compute":"f32","tokens_per_sec":80}}`)}
-	if _, err := m.node.Apply(t.Context(), state.ReportAttempts{Reports: []state.Report{{Fence: placed.Placed[0].Fence, Report: report, At: time.Now()}}}); err != nil {
-		t.Fatal(err)
-	}
-	request.Data = &api.PlanData{Samples: 1000, Tokens: 50_000}
-	if got := estimate(); got.MeasuredBy != job.Spec.ID || got.Seconds != 2000 || got.AtMost > 2700 {
-		t.Errorf("measured: %+v", got)
+	spec := api.JobSpec{DatasetID: d.ID, Config: json.RawMessage(`{"model":"billion","training":{"method":"full"}}`)}
+	_, err = c.SubmitJob(t.Context(), spec)
+	if got := faults(t, err); !slices.Equal(got, []string{"config.training.method"}) {
+		t.Errorf("a job that does not fit: %v", err)
 	}
 }

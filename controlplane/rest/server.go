@@ -17,6 +17,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/events"
+	"github.com/tunemesh/tunemesh/controlplane/inspect"
 	"github.com/tunemesh/tunemesh/controlplane/quota"
 	"github.com/tunemesh/tunemesh/controlplane/reader"
 	"github.com/tunemesh/tunemesh/controlplane/state"
@@ -184,12 +185,11 @@ type Server struct {
 	logins     *logins
 	rates      auth.Quotas
 	warned     occasionally
-	shapes     shapeCache
+	files      *inspect.Files
 	ui         *ui.UI
 	running    *progress
 	feed       *feed
 	curves     *curveCache
-	checks     checkCache
 	loads      loads
 	relay      relay
 
@@ -225,6 +225,7 @@ func New(c Config) (*Server, error) {
 		return nil, err
 	}
 	s.closing, s.close = context.WithCancel(context.Background())
+	s.files = &inspect.Files{Objects: s.Objects, Reader: s.Reader, Closing: s.closing}
 	s.streams = make(chan struct{}, s.MaxStreams)
 	if s.metrics, err = newMetrics(s.Registry, s.Version, s.seriesExpired); err != nil {
 		return nil, err

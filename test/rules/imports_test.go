@@ -69,6 +69,9 @@ var mayImport = map[string][]string{
 	"controlplane/events":    {"api"},
 	"controlplane/metrics":   {"api", "controlplane/state"},
 	"controlplane/quota":     {"api", "controlplane/artifacts", "controlplane/problem", "controlplane/state"},
+	"controlplane/catalog":   {"api", "controlplane/state"},
+	"controlplane/inspect":   {"api", "controlplane/problem", "controlplane/reader", "controlplane/state", "trainer/plan"},
+	"controlplane/planning":  {"api", "controlplane/catalog", "controlplane/problem", "controlplane/reader", "controlplane/secrets", "controlplane/state", "scheduler", "trainer/plan"},
 	"controlplane/problem":   {"api", "controlplane/shape"},
 	"controlplane/reader":    {"api", "internal/assistant", "api/contract", "trainer/plan"},
 	"controlplane/rest":      {"api", "controlplane", "internal", "scheduler", "trainer/plan", "ui"},
@@ -234,7 +237,7 @@ func TestAPIAndContractHaveNoDependencies(t *testing.T) {
 }
 
 // pure packages do no I/O and know no time and no chance: the same input gives the same result.
-var pure = []string{"internal/assistant", "scheduler", "trainer/plan"}
+var pure = []string{"controlplane/planning", "internal/assistant", "scheduler", "trainer/plan"}
 
 func TestPurePackagesDoNoIO(t *testing.T) {
 	for _, p := range packages(t) {

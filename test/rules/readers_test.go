@@ -18,7 +18,7 @@ var onlyIn = map[string][]string{
 	`\bpreviewForAPI\b`:                            {"cmd/tunemesh/preview.go", "cmd/tunemesh/child.go"},
 	`\bReader: +c\.readers\.pool\(`:                {"cmd/tunemesh/local.go"},
 	// The API only copies, hashes and serves stored files. Whoever fetches one elsewhere may be about to parse it.
-	`\.Objects\.(Get|Open)\(`: {"controlplane/rest/preview.go", "controlplane/rest/proofs.go", "controlplane/rest/jobfiles.go"},
+	`\.Objects\.(Get|Open)\(`: {"controlplane/inspect/inspect.go", "controlplane/rest/proofs.go", "controlplane/rest/jobfiles.go"},
 }
 
 func TestAServerParsesNoFilesItself(t *testing.T) {
