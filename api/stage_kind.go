@@ -15,7 +15,7 @@ const (
 )
 
 // StageKind holds what the API, the scheduler and the node agent need to know about a kind
-// of built-in stage. A new kind is a row in StageKinds and a function in cmd/tunemesh.
+// of built-in stage. A new kind is a row in StageKinds and one in trainer/builtin.
 type StageKind struct {
 	Name string
 	// InDefaultPipeline is true if a job without its own pipeline runs this stage.

@@ -48,11 +48,12 @@ func (f *Error) Error() string { return f.Title }
 
 func (f *Error) Unwrap() error { return f.Cause }
 
-// exiter is an error from outside this package that chooses its exit code. silent
-// means that everything was printed already.
-type exiter interface {
-	error
-	Exit() (code int, silent bool)
+// Exit returns an error that ends the program with an exit code. If err is nil, nothing is printed.
+func Exit(code int, err error) error {
+	if err == nil {
+		return &Error{Code: code, Title: fmt.Sprintf("exit code %d", code), Silent: true}
+	}
+	return &Error{Code: code, Title: err.Error(), Cause: err}
 }
 
 // Usage returns an error about the command line.
@@ -120,11 +121,6 @@ func report(w io.Writer, err error, asJSON bool) int {
 
 // Explain turns any error into one that the user can understand.
 func Explain(err error) *Error {
-	var chosen exiter
-	if errors.As(err, &chosen) {
-		code, silent := chosen.Exit()
-		return &Error{Code: code, Title: err.Error(), Silent: silent, Cause: err}
-	}
 	var f *Error
 	if errors.As(err, &f) {
 		return f

@@ -3,6 +3,7 @@ package app
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -83,8 +84,11 @@ func Labels(m map[string]string) string {
 }
 
 // PrintJSON prints v as indented JSON.
-func (c *Call) PrintJSON(v any) error {
-	e := json.NewEncoder(c.Out)
+func (c *Call) PrintJSON(v any) error { return PrintJSON(c.Out, v) }
+
+// PrintJSON prints v as indented JSON, for commands without a Call.
+func PrintJSON(w io.Writer, v any) error {
+	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
 	e.SetEscapeHTML(false)
 	return e.Encode(v)

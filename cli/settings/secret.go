@@ -1,6 +1,8 @@
 package settings
 
 import (
+	"fmt"
+	"os"
 	"regexp"
 	"strings"
 
@@ -19,6 +21,23 @@ const (
 func SecretFile(flags *pflag.FlagSet, path *string, name, usage string) {
 	flags.StringVar(path, name+"-file", "", usage)
 	_ = flags.SetAnnotation(name+"-file", secretMark, []string{Variable(name)}) // the flag exists
+}
+
+// Secret returns the secret in the file at path, or in a variable of the environment if path is empty.
+func Secret(path, variable string) (string, error) {
+	if path == "" {
+		return os.Getenv(variable), nil
+	}
+	return ReadSecret(path)
+}
+
+// ReadSecret reads a token or another secret from a file.
+func ReadSecret(path string) (string, error) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return "", fmt.Errorf("read the secret: %w", err)
+	}
+	return strings.TrimSpace(string(data)), nil
 }
 
 // HideValues marks a flag whose entries are NAME=VALUE with values that may be secrets.

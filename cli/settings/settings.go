@@ -19,6 +19,9 @@ import (
 	"github.com/tunemesh/tunemesh/api/contract"
 )
 
+// AgentDir is the default data folder of an agent, which the system service uses.
+const AgentDir = "/var/lib/tunemesh/agent"
+
 // prefix begins the name of each variable.
 const prefix = "TUNEMESH_"
 

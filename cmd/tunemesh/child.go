@@ -1,35 +1,41 @@
 package main
 
 import (
+	"context"
 	"os"
 
+	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/cli/service"
 	"github.com/tunemesh/tunemesh/controlplane/artifacts/s3server"
 	"github.com/tunemesh/tunemesh/controlplane/reader"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
+	"github.com/tunemesh/tunemesh/trainer/builtin"
+	"github.com/tunemesh/tunemesh/trainer/stage/preprocessing"
+	"github.com/tunemesh/tunemesh/trainer/trial"
 )
 
-// Hidden subcommands that the program uses to start itself as a child process.
-const (
-	childS3   = "s3-child"
-	childShim = "shim"
-	childStep = "doctor-step"
-	childRead = "reader"
-)
-
-// runChild runs a hidden subcommand. ours is false if the arguments name none.
+// runChild runs a hidden subcommand, with which the program starts itself as a child process. ours is false if the
+// arguments name none.
 func runChild(args []string) (code int, ours bool) {
 	if len(args) == 0 {
 		return 0, false
 	}
 	switch args[0] {
-	case childS3:
+	case service.ChildS3:
 		return s3server.Main(), true
-	case childShim:
+	case "shim":
 		return launcher.ShimMain(args[1:]), true
-	case childRead:
+	case service.ChildReader:
 		return reader.Main(previewForAPI), true
-	case childStep:
-		return stepMain(os.Stdout), true
+	case trial.Child:
+		return trial.Main(os.Stdout), true
 	}
 	return 0, false
+}
+
+// previewForAPI implements the previews of the API. It runs in a reader, never in the server.
+func previewForAPI(ctx context.Context, r reader.PreviewRequest) (*contract.Preview, error) {
+	return builtin.Preview(ctx, preprocessing.PreviewOptions{
+		File: r.Path, Name: r.Name, ModelDir: r.ModelDir, Config: r.Config, Samples: r.Samples, Findings: r.Findings,
+	})
 }

@@ -1,14 +1,10 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"io/fs"
-	"log/slog"
-	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -19,6 +15,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/trainer/builtin"
 	"github.com/tunemesh/tunemesh/trainer/bundled"
 	"github.com/tunemesh/tunemesh/trainer/data/profile"
 	"github.com/tunemesh/tunemesh/trainer/data/sample"
@@ -78,7 +75,7 @@ func stagesOn(t *testing.T, name string, data []byte) (o outcome) {
 		t.Fatal(err)
 	}
 	for i, stage := range []string{"dataset", "validation", "preprocessing"} {
-		result, log, err := stagetest.Run(context.Background(), t, stages[stage].run, in)
+		result, log, err := stagetest.Run(context.Background(), t, builtin.Stages[stage].Run, in)
 		for _, e := range log.Events {
 			if e.Level == contract.LevelWarn {
 				o.warnings, o.codes = append(o.warnings, e.Message), append(o.codes, e.ErrorCode)
@@ -133,17 +130,8 @@ func (o outcome) agrees(t *testing.T, who string, p *contract.Preview) {
 // The stages, `dataset preview` and the API say the same about every file, and it is what the
 // table says. To write the table anew: TUNEMESH_UPDATE=1 go test ./cmd/tunemesh -run Corpus
 func TestTheCorpusHasItsOutcomes(t *testing.T) {
-	t.Setenv("NO_COLOR", "1")
-	ctx := context.Background()
-	mesh, err := startLocal(ctx, localConfig{dir: t.TempDir(), httpAddr: "127.0.0.1:0", raftAddr: "127.0.0.1:0", gossipAddr: "127.0.0.1:0", log: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer mesh.Close()
-	token, err := mesh.server.AdminToken()
-	if err != nil {
-		t.Fatal(err)
-	}
+	t.Parallel()
+	mesh := startMesh(t)
 	readme, err := os.ReadFile(filepath.Join(corpus, "README.md"))
 	if err != nil {
 		t.Fatal(err)
@@ -168,14 +156,14 @@ func TestTheCorpusHasItsOutcomes(t *testing.T) {
 			} else if row != before {
 				t.Errorf("got\n%s\nwant\n%s", row, before)
 			}
-			ran := line(ctx, "dataset", "preview", filepath.Join(corpus, name), "--json")
+			ran := line(t.Context(), "dataset", "preview", filepath.Join(corpus, name), "--json")
 			var p contract.Preview
 			if json.Unmarshal([]byte(ran.out), &p) == nil {
 				o.agrees(t, "dataset preview", &p)
 			} else if o.code == "" || ran.code != 2 || !strings.Contains(titleOf(ran.err), o.message) && len(data) > 0 {
 				t.Errorf("dataset preview: exit code %d, %s\nbut the stages say %s: %s", ran.code, ran.err, o.code, o.message)
 			}
-			if p := previewByAPI(t, mesh.server.URL(), token, name, data); p != nil {
+			if p := previewByAPI(t, mesh, name, data); p != nil {
 				o.agrees(t, "the API", p)
 			} else if o.code != "EMPTY_FILE" {
 				t.Errorf("the API refuses the upload, but the stages say %q", o.code)
@@ -205,37 +193,20 @@ func titleOf(said string) string {
 	return problem.Title
 }
 
-// previewByAPI uploads a file and asks for its preview. It returns nil if the upload is refused.
-func previewByAPI(t *testing.T, server, token, name string, data []byte) *contract.Preview {
+// previewByAPI uploads a file and requests its preview. It returns nil if the upload is refused.
+func previewByAPI(t *testing.T, m mesh, name string, data []byte) *contract.Preview {
 	t.Helper()
-	post := func(path string, body io.Reader, into any) int {
-		r, err := http.NewRequest("POST", server+path, body)
-		if err != nil {
-			t.Fatal(err)
-		}
-		r.Header.Set("Authorization", "Bearer "+token)
-		r.Header.Set("Content-Type", "application/json")
-		response, err := http.DefaultClient.Do(r)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer response.Body.Close()
-		answer, err := io.ReadAll(response.Body)
-		if err == nil && response.StatusCode < 300 {
-			err = json.Unmarshal(answer, into)
-		}
-		if err != nil {
-			t.Fatalf("%s: %v: %s", path, err, answer)
-		}
-		return response.StatusCode
-	}
-	var d api.Dataset
-	if post("/api/v1/datasets?name="+url.QueryEscape(name), bytes.NewReader(data), &d) >= 300 {
+	status, response := m.post(t, "datasets?name="+url.QueryEscape(name), string(data))
+	if status >= 300 {
 		return nil
 	}
+	var d api.Dataset
+	if err := json.Unmarshal(response, &d); err != nil {
+		t.Fatalf("upload: %v: %s", err, response)
+	}
 	var p contract.Preview
-	if code := post("/api/v1/datasets/"+d.ID+"/preview", strings.NewReader(`{"samples":1}`), &p); code != 200 {
-		t.Fatalf("preview: status %d", code)
+	if status, response := m.post(t, "datasets/"+d.ID+"/preview", `{"samples":1}`); status != 200 || json.Unmarshal(response, &p) != nil {
+		t.Fatalf("preview: status %d, %s", status, response)
 	}
 	return &p
 }
@@ -244,6 +215,7 @@ var example = regexp.MustCompile("(?ms)^`([a-z]+\\.[a-z]+)`\n```\\w+\n(.*?)^```"
 
 // Every example in docs/data-formats.md is recognized as the task of its section, with all rows.
 func TestTheExamplesOfTheDataFormats(t *testing.T) {
+	t.Parallel()
 	page, err := os.ReadFile("../../docs/data-formats.md")
 	if err != nil {
 		t.Fatal(err)

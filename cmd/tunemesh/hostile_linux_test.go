@@ -6,13 +6,9 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"io"
 	"io/fs"
-	"log/slog"
-	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/client"
@@ -60,17 +56,9 @@ func addModel(t *testing.T, c *client.Client, name, part, rules, template string
 }
 
 func TestHostileFilesCannotHarmTheServer(t *testing.T) {
-	mesh, err := startLocal(t.Context(), localConfig{dir: t.TempDir(), httpAddr: "127.0.0.1:0", raftAddr: "127.0.0.1:0", gossipAddr: "127.0.0.1:0",
-		readers: readerFlags{memoryMiB: 128, cpu: 2 * time.Second}, log: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer mesh.Close()
-	token, err := mesh.server.AdminToken()
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := client.New(client.Config{Servers: []string{mesh.server.URL()}, Token: token})
+	t.Parallel()
+	mesh := startMesh(t, "--preview-memory-mib", "128", "--preview-cpu-time", "2s")
+	c := client.New(client.Config{Servers: []string{mesh.url}, Token: mesh.token})
 	upload := func(name string, data []byte) string {
 		d, err := c.UploadDataset(t.Context(), name, bytes.NewReader(data), int64(len(data)))
 		if err != nil {
@@ -80,16 +68,8 @@ func TestHostileFilesCannotHarmTheServer(t *testing.T) {
 	}
 	expect := func(path, body string, status int, want string) {
 		t.Helper()
-		r, _ := http.NewRequestWithContext(t.Context(), "POST", mesh.server.URL()+"/api/v1/"+path, strings.NewReader(body))
-		r.Header.Set("Authorization", "Bearer "+token)
-		r.Header.Set("Content-Type", "application/json")
-		response, err := http.DefaultClient.Do(r)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer response.Body.Close()
-		if said, _ := io.ReadAll(response.Body); response.StatusCode != status || !strings.Contains(string(said), want) {
-			t.Errorf("%s %s: status %d, %.400s\nwant %d, %q", path, body, response.StatusCode, said, status, want)
+		if got, said := mesh.post(t, path, body); got != status || !strings.Contains(string(said), want) {
+			t.Errorf("%s %s: status %d, %.400s\nwant %d, %q", path, body, got, said, status, want)
 		}
 	}
 	preview := func(dataset, model string, status int, want string) {

@@ -1,11 +1,9 @@
 // Command tunemesh contains all of Tunemesh in one binary: control plane, node agent,
-// trainer and client. This package parses the command line and connects the other
-// packages.
+// trainer and client. This package only connects the others.
 package main
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"os/signal"
 	"runtime"
@@ -16,19 +14,22 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli"
 	"github.com/tunemesh/tunemesh/cli/app"
+	"github.com/tunemesh/tunemesh/cli/doctor"
+	"github.com/tunemesh/tunemesh/cli/engine"
+	"github.com/tunemesh/tunemesh/cli/inference"
+	"github.com/tunemesh/tunemesh/cli/service"
+	"github.com/tunemesh/tunemesh/cli/trainer"
+	"github.com/tunemesh/tunemesh/cli/upgrade"
 	"github.com/tunemesh/tunemesh/controlplane"
 	"github.com/tunemesh/tunemesh/controlplane/trust"
 )
 
 // Set by the linker.
 var (
-	version = "dev"
-	commit  = "unknown"
+	version    = "dev"
+	commit     = "unknown"
+	releaseKey string // the public key that releases must be signed with
 )
-
-func build() api.Version {
-	return api.Version{Version: version, Commit: commit, Go: runtime.Version(), Protocol: api.ProtocolVersion}
-}
 
 func main() { os.Exit(run()) }
 
@@ -41,24 +42,6 @@ func run() int {
 	defer stop()
 	return app.Run(ctx, newRoot(), os.Args[1:], os.Stderr)
 }
-
-// exitError ends the program with an exit code. If err is nil, nothing is printed.
-type exitError struct {
-	code int
-	err  error
-}
-
-func (e exitError) Error() string {
-	if e.err == nil {
-		return fmt.Sprintf("exit code %d", e.code)
-	}
-	return e.err.Error()
-}
-
-func (e exitError) Unwrap() error { return e.err }
-
-// Exit returns the exit code for app.Run, and whether to print nothing.
-func (e exitError) Exit() (code int, silent bool) { return e.code, e.err == nil }
 
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
@@ -78,23 +61,37 @@ unreachable; 4 request refused; 5 internal error; 130 interrupted.`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	root.AddGroup(
-		&cobra.Group{ID: "start", Title: "Start here:"},
-		&cobra.Group{ID: "client", Title: "Use a mesh:"},
-		&cobra.Group{ID: "roles", Title: "Run and set up nodes and servers:"},
-	)
-	dev, server, agent := newDev(), newControlPlane(), newNodeAgent()
-	for _, c := range []*cobra.Command{newDemo(), dev} {
-		c.GroupID = "start"
-		root.AddCommand(c)
+	group := func(id, title string, commands ...*cobra.Command) {
+		root.AddGroup(&cobra.Group{ID: id, Title: title})
+		for _, c := range commands {
+			c.GroupID = id
+			root.AddCommand(c)
+		}
 	}
-	for _, c := range []*cobra.Command{server, agent, newConfig(server, agent, dev), newWorker(), newDoctor(), newTrainer(), newInference(), newEngine(), newUpgrade(), newHealth()} {
-		c.GroupID = "roles"
-		root.AddCommand(c)
-	}
-	for _, c := range cli.Commands(app.Options{Version: build(), NewClusterSecret: func() string { return trust.NewSecret().String() }, InitialToken: controlplane.InitialToken, Recover: recoverCluster, ThrowAway: throwAwayMesh, Import: importModel, Preview: previewDataset, Names: findNames, Load: loadModel}) {
-		c.GroupID = "client"
-		root.AddCommand(c)
-	}
+	v := api.Version{Version: version, Commit: commit, Go: runtime.Version(), Protocol: api.ProtocolVersion}
+	dev, server, agent := service.Dev(v), service.ControlPlane(v), service.NodeAgent(v)
+
+	group("start", "Start here:", service.Demo(v), dev)
+	group("client", "Use a mesh:", clientCommands(v)...)
+	group("roles", "Run and set up nodes and servers:",
+		server, agent, service.Worker(), service.Config(server, agent, dev), service.Health(),
+		doctor.Command(v), engine.Command(), inference.Command(v), trainer.Command(v), upgrade.Command(v, releaseKey))
 	return root
+}
+
+// clientCommands lends the client commands the few parts of the control plane and the trainer that they need,
+// since they must not import them.
+func clientCommands(v api.Version) []*cobra.Command {
+	models := trainer.Models{Version: v.Version}
+	return cli.Commands(app.Options{
+		Version:          v,
+		NewClusterSecret: func() string { return trust.NewSecret().String() },
+		InitialToken:     controlplane.InitialToken,
+		Recover:          service.Recover,
+		ThrowAway:        func(ctx context.Context) (app.ThrowAway, error) { return service.ThrowAway(ctx, v) },
+		Import:           models.Import,
+		Names:            models.FindNames,
+		Preview:          trainer.Preview,
+		Load:             inference.Load,
+	})
 }

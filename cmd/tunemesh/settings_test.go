@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -8,12 +9,15 @@ import (
 	"regexp"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/settings"
 )
+
+var services = []string{"controlplane", "nodeagent", "dev"}
 
 const settingsHead = `# Settings of servers and nodes
 
@@ -61,7 +65,12 @@ nodeagent:
 func TestTheSettingsPageIsUpToDate(t *testing.T) {
 	var secrets, tables strings.Builder
 	seen := map[string]bool{}
-	for _, s := range newServices(newControlPlane(), newNodeAgent(), newDev()) {
+	for _, name := range services {
+		cmd, _, err := newRoot().Find([]string{name})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := settings.Service{Name: name, Flags: cmd.Flags()}
 		fmt.Fprintf(&tables, "\n## %s\n\n| setting | default | meaning |\n|---|---|---|\n", s.Name)
 		for _, f := range s.Described() {
 			if f.Secret != "" && !seen[f.Secret] {
@@ -89,27 +98,28 @@ func TestTheSettingsPageIsUpToDate(t *testing.T) {
 
 // Every setting of a real service can be written in the file, whatever the type of its flag.
 func TestAFileCanContainEverySetting(t *testing.T) {
-	for i := range 3 {
-		s := newServices(newControlPlane(), newNodeAgent(), newDev())
-		var b strings.Builder
-		if err := s[i].Example(&b); err != nil {
-			t.Fatal(err)
-		}
+	for _, name := range services {
+		example := line(t.Context(), "config", "example", name).out
 		path := filepath.Join(t.TempDir(), "all.yaml")
-		if err := os.WriteFile(path, []byte(regexp.MustCompile(`(?m)^#(\S)`).ReplaceAllString(b.String(), "$1")), 0o600); err != nil {
+		if err := os.WriteFile(path, []byte(regexp.MustCompile(`(?m)^#(\S)`).ReplaceAllString(example, "$1")), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		t.Setenv("TUNEMESH_CONFIG", path)
-		applied, err := s.apply(s[i].Name, os.Environ())
-		if err != nil {
-			t.Errorf("%s: %v", s[i].Name, err)
-		}
-		for _, one := range applied.Settings {
+		for _, one := range shown(t, name, "--effective", "--", "--config", path) {
 			if one.Source != settings.FromFile {
-				t.Errorf("%s of %s comes from %s %s", one.Name, s[i].Name, one.Source, one.Where)
+				t.Errorf("%s of %s comes from %s %s", one.Name, name, one.Source, one.Where)
 			}
 		}
 	}
+}
+
+// shown runs `tunemesh config show`.
+func shown(t *testing.T, args ...string) (list []settings.Setting) {
+	t.Helper()
+	r := line(t.Context(), append([]string{"config", "show", "--json"}, args...)...)
+	if json.Unmarshal([]byte(r.out), &list) != nil || len(list) == 0 {
+		t.Fatalf("config show %v: exit code %d, %s", args, r.code, r.err)
+	}
+	return list
 }
 
 func TestAServiceDoesNotStartWithAMistakeInItsFile(t *testing.T) {
@@ -117,7 +127,7 @@ func TestAServiceDoesNotStartWithAMistakeInItsFile(t *testing.T) {
 	if err := os.WriteFile(path, []byte("log_level: info\nlog_fromat: json\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"controlplane", "nodeagent", "dev"} {
+	for _, name := range services {
 		if r := line(t.Context(), name, "--config", path); r.code != app.ExitUsage || !strings.Contains(r.err, path+":2") || !strings.Contains(r.err, "did you mean log_format?") {
 			t.Errorf("%s: exit code %d, %s", name, r.code, r.err)
 		}
@@ -128,9 +138,12 @@ func TestTheSettingsOfARunningServiceAreThoseItWasStartedWith(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("needs /proc")
 	}
-	const script = "echo; read wait"
-	cmd := exec.Command("sh", "-c", script, "nodeagent") // sh -c SCRIPT NAME
-	cmd.Env = []string{"TUNEMESH_DATA_DIR=/srv/agent"}
+	cmd := exec.Command("sh", "nodeagent", "--name", "anna")
+	cmd.Dir = t.TempDir()
+	if err := os.WriteFile(filepath.Join(cmd.Dir, "nodeagent"), []byte("echo; read wait"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cmd.Env = []string{"TUNEMESH_DATA_DIR=/srv/agent", "TUNEMESH_CONFIG=" + os.DevNull}
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -146,13 +159,17 @@ func TestTheSettingsOfARunningServiceAreThoseItWasStartedWith(t *testing.T) {
 	if _, err := stdout.Read(make([]byte, 1)); err != nil {
 		t.Fatal(err)
 	}
-	name, flags, environ, err := running(cmd.Process.Pid)
-	if err != nil || !slices.Equal(name, []string{"-c"}) || !slices.Equal(flags, []string{script, "nodeagent"}) || !slices.Equal(environ, cmd.Env) {
-		t.Errorf("got %q, %q and %q (%v)", name, flags, environ, err)
+	pid := strconv.Itoa(cmd.Process.Pid)
+	want := []settings.Setting{
+		{Service: "nodeagent", Name: "data_dir", Value: "/srv/agent", Source: settings.FromEnvironment, Where: "TUNEMESH_DATA_DIR"},
+		{Service: "nodeagent", Name: "name", Value: "anna", Source: settings.FromFlag, Where: "--name"},
+	}
+	if got := shown(t, "--pid", pid); !slices.Equal(got, want) {
+		t.Errorf("got %+v", got)
 	}
 	_ = stdin.Close()
 	_ = cmd.Wait() // read fails at the end of its input
-	if _, _, _, err := running(cmd.Process.Pid); err == nil {
+	if r := line(t.Context(), "config", "show", "--pid", pid); r.code != app.ExitUsage {
 		t.Error("a process that has ended has settings")
 	}
 }

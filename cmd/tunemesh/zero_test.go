@@ -6,8 +6,6 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"github.com/spf13/cobra"
-
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
 )
@@ -26,7 +24,7 @@ func TestAZeroSetOnTheCommandLineIsAZero(t *testing.T) {
 		}
 		sent = api.JobSpec{}
 		if r.URL.Path != "/api/v1/plans" || json.NewDecoder(r.Body).Decode(&sent) != nil {
-			t.Errorf("asked for %s", r.URL.Path)
+			t.Errorf("a request for %s", r.URL.Path)
 		}
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(api.JobPlan{Stages: []api.StagePlan{}})
@@ -34,16 +32,12 @@ func TestAZeroSetOnTheCommandLineIsAZero(t *testing.T) {
 	defer mesh.Close()
 	config := func(sets ...string) contract.Config {
 		t.Helper()
-		args := []string{"job", "submit", "--dry-run"}
+		args := []string{"job", "submit", "--dry-run", "--server", mesh.URL, "--token", "t"}
 		for _, s := range sets {
 			args = append(args, "--set", s)
 		}
-		quiet := &cobra.Command{}
-		quiet.SetOut(t.Output())
-		quiet.SetErr(t.Output())
-		environment := map[string]string{"TUNEMESH_SERVER": mesh.URL, "TUNEMESH_TOKEN": "t"}
-		if err := runCommand(t.Context(), quiet, environment, args); err != nil {
-			t.Fatal(err)
+		if r := line(t.Context(), args...); r.code != 0 {
+			t.Fatal(r.err)
 		}
 		c, err := contract.ParseConfig(sent.Config, true)
 		if err != nil {

@@ -3,8 +3,10 @@ package tracing
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"os"
+	"time"
 
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
@@ -33,15 +35,15 @@ func Enabled() bool {
 		(os.Getenv("OTEL_EXPORTER_OTLP_ENDPOINT") != "" || os.Getenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT") != "")
 }
 
-// Start exports spans until stop is called, which sends the remaining ones. It does nothing if
-// tracing is not enabled. service and version describe the process; OTEL_SERVICE_NAME and
+// Start exports spans until stop is called, which sends the remaining ones within three seconds. It does
+// nothing if tracing is not enabled. service and version describe the process; OTEL_SERVICE_NAME and
 // OTEL_RESOURCE_ATTRIBUTES take precedence. The protocol is http/protobuf, unless
 // OTEL_EXPORTER_OTLP_PROTOCOL is grpc.
 //
 // It sets the global provider, so that any function can start a span without extra parameters.
-func Start(ctx context.Context, service, version string) (stop func(context.Context) error, err error) {
+func Start(ctx context.Context, service, version string) (stop func(), err error) {
 	if !Enabled() {
-		return func(context.Context) error { return nil }, nil
+		return func() {}, nil
 	}
 	exporter, err := newExporter(ctx)
 	if err != nil {
@@ -55,7 +57,13 @@ func Start(ctx context.Context, service, version string) (stop func(context.Cont
 	}
 	provider := trace.NewTracerProvider(trace.WithBatcher(exporter), trace.WithResource(about))
 	otel.SetTracerProvider(provider)
-	return provider.Shutdown, nil
+	return func() {
+		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
+		defer cancel()
+		if err := provider.Shutdown(last); err != nil {
+			slog.Warn("cannot deliver the last trace spans", "error", err)
+		}
+	}, nil
 }
 
 func newExporter(ctx context.Context) (*otlptrace.Exporter, error) {

@@ -15,8 +15,9 @@ var onlyIn = map[string][]string{
 	`\bassistant\.(Detect|OfPreview)\b`:            {"controlplane/reader/work.go"},
 	`\bplan\.(ParseShape|ParseAdapter|Continue)\b`: {"controlplane/reader/work.go"},
 	`\breader\.Unprotected\b`:                      {"controlplane/rest/server.go"},
-	`\bpreviewForAPI\b`:                            {"cmd/tunemesh/preview.go", "cmd/tunemesh/child.go"},
-	`\bReader: +c\.readers\.pool\(`:                {"cmd/tunemesh/local.go"},
+	`\bpreviewForAPI\b`:                            {"cmd/tunemesh/child.go"},
+	`\bbuiltin\.Preview\b`:                         {"cmd/tunemesh/child.go"},
+	`\bc\.Reader = reader\.New\(`:                  {"cli/service/server.go"},
 	// The API only copies, hashes and serves stored files. Whoever fetches one elsewhere may be about to parse it.
 	`\.Objects\.(Get|Open)\(`: {"controlplane/inspect/inspect.go", "controlplane/rest/proofs.go", "controlplane/rest/jobfiles.go"},
 }
@@ -25,7 +26,7 @@ func TestAServerParsesNoFilesItself(t *testing.T) {
 	found := map[string][]string{}
 	for _, p := range packages(t) {
 		service := within(p.ImportPath, "controlplane") || within(p.ImportPath, "nodeagent")
-		if !service && !within(p.ImportPath, "cmd") {
+		if !service && !within(p.ImportPath, "cmd") && p.ImportPath != "cli/service" {
 			continue
 		}
 		for _, imported := range p.Imports {

@@ -4,7 +4,10 @@ package bundled
 
 import (
 	"embed"
+	"errors"
+	"fmt"
 	"io/fs"
+	"os"
 )
 
 // MiniName is the name of the bundled model in a mesh.
@@ -26,4 +29,15 @@ func Mini() fs.FS {
 		panic(err) // the folder is named in the line above
 	}
 	return mini
+}
+
+// Unpack copies the bundled model to a new temporary folder, which the caller must remove.
+func Unpack() (dir string, err error) {
+	if dir, err = os.MkdirTemp("", "tunemesh-mini-"); err != nil {
+		return "", err
+	}
+	if err := os.CopyFS(dir, Mini()); err != nil {
+		return "", errors.Join(fmt.Errorf("unpack the bundled model: %w", err), os.RemoveAll(dir))
+	}
+	return dir, nil
 }

@@ -17,5 +17,5 @@
 //	exit.json       how it ended
 //
 // A Backend only has to start, watch and stop one program per attempt. To add one, implement
-// Backend and name it in cmd/tunemesh/launchers.go.
+// Backend and name it in cli/service/launchers.go.
 package remote
