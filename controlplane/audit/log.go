@@ -90,7 +90,7 @@ func (l *Log) regularly(ctx context.Context, failure string, do func(context.Con
 		}
 		err := do(ctx)
 		if err != nil && !failing && ctx.Err() == nil {
-			l.Log.Warn(failure, "err", err)
+			l.Log.Warn(failure, "error", err)
 		}
 		failing = err != nil
 	}

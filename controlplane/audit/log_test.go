@@ -114,7 +114,7 @@ func TestOldEntriesMoveToTheObjectStoreAndStayReadable(t *testing.T) {
 	if last := chain.Last().Seq; last != 25_007 {
 		t.Errorf("the log ends with entry %d, want 25007", last)
 	}
-	newest := c.all(t, audit.Query{Limit: 999, Match: func(e api.AuditEntry) bool { return e.Name == "bert" }})
+	newest := c.all(t, audit.Query{Limit: 999, Actor: "Bert"})
 	if len(newest) != 12_503 || newest[0].Seq != 25_006 || newest[12_502].Seq != 2 || !slices.IsSortedFunc(newest, func(a, b api.AuditEntry) int { return int(b.Seq) - int(a.Seq) }) {
 		t.Errorf("%d entries by bert, from %d", len(newest), newest[0].Seq)
 	}
@@ -168,7 +168,7 @@ func TestARequestOfAnAdminIsNotLostAmongRefusedOnes(t *testing.T) {
 	if err := c.log.Tidy(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	found := c.all(t, audit.Query{Limit: 1000, Match: func(e api.AuditEntry) bool { return e.TokenID == "anna" && e.Action == "save-snapshot" }})
+	found := c.all(t, audit.Query{Limit: 1000, Actor: "anna", Action: "save-snapshot"})
 	if len(found) != 1 {
 		t.Errorf("%d entries, want 1", len(found))
 	}

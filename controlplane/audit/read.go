@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
@@ -14,12 +15,14 @@ import (
 type Query struct {
 	// Oldest returns the oldest entries first instead of the newest.
 	Oldest bool
-	// After is the place of the last entry that the reader has, or 0.
+	// After is the position of the last entry that the reader has, or 0.
 	After uint64
 	Limit int
 	// Since and Until limit the time, if they are not zero.
 	Since, Until time.Time
-	Match        func(api.AuditEntry) bool
+	// Actor is the id of a user or a token, or a part of its name. Object is an id, or KIND/ID. Empty ones
+	// select all entries.
+	Actor, Action, Object string
 }
 
 // maxParts limits the archived parts that one call reads.
@@ -31,8 +34,8 @@ type segment struct {
 	entries []api.AuditEntry
 }
 
-// Read returns entries and the place after which to continue, or 0 at the end of the log. If hardly
-// anything matches, there may be more although it returns nothing. A place is a number of an entry; it
+// Read returns entries and the position after which to continue, or 0 at the end of the log. If hardly
+// anything matches, there may be more although it returns nothing. A position is the number of an entry; it
 // does not depend on what the entry says.
 func (l *Log) Read(ctx context.Context, q Query) (out []api.AuditEntry, next uint64, err error) {
 	entries, parts := l.Store.AuditLog()
@@ -66,14 +69,14 @@ func (l *Log) Read(ctx context.Context, q Query) (out []api.AuditEntry, next uin
 			if !q.Oldest {
 				i = len(s.entries) - 1 - i
 			}
-			place, e := s.First+uint64(i), s.entries[i]
-			if q.After > 0 && (q.Oldest && place <= q.After || !q.Oldest && place >= q.After) || !q.matches(e) {
+			at, e := s.First+uint64(i), s.entries[i]
+			if q.After > 0 && (q.Oldest && at <= q.After || !q.Oldest && at >= q.After) || !q.matches(e) {
 				continue
 			}
 			if len(out) == q.Limit {
 				return out, last, nil
 			}
-			out, last = append(out, e), place
+			out, last = append(out, e), at
 		}
 		if last = s.Last; !q.Oldest {
 			last = s.First
@@ -83,5 +86,9 @@ func (l *Log) Read(ctx context.Context, q Query) (out []api.AuditEntry, next uin
 }
 
 func (q Query) matches(e api.AuditEntry) bool {
-	return (q.Since.IsZero() || !e.At.Before(q.Since)) && (q.Until.IsZero() || !e.At.After(q.Until)) && (q.Match == nil || q.Match(e))
+	named := strings.Contains(strings.ToLower(e.Name), strings.ToLower(q.Actor))
+	return (q.Since.IsZero() || !e.At.Before(q.Since)) && (q.Until.IsZero() || !e.At.After(q.Until)) &&
+		(named || e.UserID == q.Actor || e.TokenID == q.Actor) &&
+		(q.Action == "" || e.Action == q.Action) &&
+		(q.Object == "" || e.Object == q.Object || strings.HasSuffix(e.Object, "/"+q.Object))
 }

@@ -1,4 +1,4 @@
 package auth
 
 // Len returns the number of callers that are remembered.
-func (q *Quotas) Len() int { return len(q.callers.of) }
+func (q *Rates) Len() int { return len(q.callers.of) }

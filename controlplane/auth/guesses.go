@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"github.com/tunemesh/tunemesh/internal/connlimit"
 )
 
 // Limits of wrong passwords. The first ones pass at once, for people who try those that they remember.
@@ -35,7 +37,7 @@ type Guesses struct {
 func (g *Guesses) Try(email string, from netip.Addr, now time.Time) (right func(), wait time.Duration) {
 	return reserve(now,
 		g.accounts.get(strings.ToLower(email), rate.Every(guessAccountEvery), guessesPerAccount, now),
-		g.sites.get(Site(from), rate.Every(guessSiteEvery), guessesPerSite, now))
+		g.sites.get(connlimit.Site(from), rate.Every(guessSiteEvery), guessesPerSite, now))
 }
 
 // TryKnown is Try for a known device. Somebody who once had access may have collected many marks, so

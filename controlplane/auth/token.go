@@ -96,6 +96,15 @@ func Authenticate(tokens Tokens, token string) (api.Token, error) {
 	return t, nil
 }
 
+// Identify is Authenticate for the value of an Authorization header.
+func Identify(tokens Tokens, header string) (api.Token, error) {
+	bearer, err := Bearer(header)
+	if err != nil {
+		return api.Token{}, err
+	}
+	return Authenticate(tokens, bearer)
+}
+
 func stored(tokens Tokens, token string) (api.Token, error) {
 	id, secret, ok := split(token)
 	if !ok {

@@ -20,12 +20,8 @@ type WrongTokens struct{ sites buckets[netip.Prefix] }
 
 // Count counts a wrong token. It returns how long the caller must wait, or 0 within the limit.
 func (w *WrongTokens) Count(from netip.Addr, now time.Time) time.Duration {
-	if w.sites.get(Site(from), wrongPerSecond, wrongBurst, now).AllowN(now, 1) {
+	if w.sites.get(connlimit.Site(from), wrongPerSecond, wrongBurst, now).AllowN(now, 1) {
 		return 0
 	}
 	return time.Second
 }
-
-// Site returns the network that counts as one caller: an IPv4 address, or the /64 from which an IPv6
-// host can choose its addresses.
-func Site(a netip.Addr) netip.Prefix { return connlimit.Site(a) }

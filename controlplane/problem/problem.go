@@ -62,6 +62,22 @@ func NotFound(format string, args ...any) error {
 	return New(http.StatusNotFound, api.ProblemNotFound, format, args...)
 }
 
+// Unauthorized returns a 401 for a wrong or outdated password, token or code.
+func Unauthorized(format string, args ...any) *Error {
+	return New(http.StatusUnauthorized, api.ProblemUnauthorized, format, args...)
+}
+
+// TooMany returns a 429 for a caller who must wait.
+func TooMany(format string, args ...any) *Error {
+	return New(http.StatusTooManyRequests, api.ProblemTooMany, format, args...)
+}
+
+// KeyReused returns the 422 for an Idempotency-Key that was already used with another body.
+func KeyReused() error {
+	return New(http.StatusUnprocessableEntity, api.ProblemKeyReused, "this Idempotency-Key was already used for another request").
+		WithHint("use a new key for each new request, and the same key only to repeat a request")
+}
+
 // Forbidden returns a 403 for a caller who lacks a right.
 func Forbidden(format string, args ...any) *Error {
 	return New(http.StatusForbidden, api.ProblemForbidden, format, args...)

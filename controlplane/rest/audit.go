@@ -1,7 +1,6 @@
 package rest
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -25,7 +24,7 @@ type Audit interface {
 	Record(ctx context.Context, e api.AuditEvent) error
 	// RecordSoon appends an event within seconds. Equal ones become one entry.
 	RecordSoon(e api.AuditEvent)
-	// Read returns entries, and the place after which to continue or 0.
+	// Read returns entries, and the position after which to continue or 0.
 	Read(ctx context.Context, q audit.Query) ([]api.AuditEntry, uint64, error)
 }
 
@@ -33,7 +32,10 @@ const requestIDHeader = "X-Request-Id"
 
 // requested lists the operations that change the mesh, or reveal its secrets, without a command in the
 // Raft log. They are recorded before they run, because some of them change the leader or the log.
-var requested = map[string]bool{"save-snapshot": true, "restore-snapshot": true, "download-backup": true, "transfer-leadership": true, "leave": true, "remove-server": true}
+var requested = map[string]bool{
+	"save-snapshot": true, "restore-snapshot": true, "download-backup": true,
+	"transfer-leadership": true, "leave": true, "remove-server": true,
+}
 
 // operations returns the operationId of each route, by pattern.
 func (s *Server) operations() map[string]string {
@@ -66,8 +68,15 @@ func (s *Server) audited(next http.Handler) http.Handler {
 		r = r.WithContext(state.WithActor(r.Context(), e))
 		seen := &statusWriter{ResponseWriter: w, status: http.StatusOK}
 		next.ServeHTTP(seen, r)
-		if seen.status == http.StatusUnauthorized || seen.status == http.StatusForbidden {
-			s.recordRefusal(r, *e, seen.status)
+		if seen.status != http.StatusUnauthorized && seen.status != http.StatusForbidden {
+			return
+		}
+		refusal := audit.Refusal{
+			Authorization: r.Header.Get("Authorization"), Object: objectOf(pattern, r.URL.Path),
+			Forbidden: seen.status == http.StatusForbidden, SigningIn: strings.HasPrefix(r.URL.Path, "/api/v1/auth/"),
+		}
+		if event, ok := refusal.Event(*e, s.whole); ok {
+			s.Audit.RecordSoon(event)
 		}
 	})
 }
@@ -82,7 +91,7 @@ func (s *Server) identified(next http.Handler) http.Handler {
 			// What agents and servers do by themselves is not for the audit log.
 			r = r.WithContext(state.WithActor(r.Context(), nil))
 		default:
-			s.setCaller(e, caller)
+			audit.SetCaller(e, s.whole, caller)
 			if requested[e.Action] {
 				event := *e
 				event.Object, event.Result = objectOf(s.route(r), r.URL.Path), audit.Requested
@@ -91,7 +100,7 @@ func (s *Server) identified(next http.Handler) http.Handler {
 					// several servers would never find them equal.
 					s.Audit.RecordSoon(event)
 				} else if err := s.Audit.Record(r.Context(), event); err != nil {
-					s.Log.Warn("the audit log gets an entry later, because the leader cannot be reached", "action", e.Action, "by", e.Name, "err", err)
+					s.Log.Warn("the audit log gets an entry later, because the leader cannot be reached", "action", e.Action, "by", e.Name, "error", err)
 					s.Audit.RecordSoon(event)
 				}
 			}
@@ -110,47 +119,6 @@ func objectOf(pattern, path string) string {
 		}
 	}
 	return ""
-}
-
-// setCaller completes an event with who sent the request. People appear with their e-mail address, which
-// only admins can change: with a name of their choice, they could look like somebody else.
-func (s *Server) setCaller(e *api.AuditEvent, t api.Token) {
-	e.UserID, e.Name, e.TokenID = t.UserID, t.Name, t.ID
-	if t.UserID != "" {
-		u, _ := s.accounts().User(t.UserID)
-		e.Name = cmp.Or(u.Email, t.UserID)
-	}
-	if t.Kind != "" && t.Parent != "" {
-		e.TokenID = t.Parent
-	}
-}
-
-func (s *Server) recordRefusal(r *http.Request, e api.AuditEvent, status int) {
-	authorization := r.Header.Get("Authorization")
-	if bearer, err := auth.Bearer(authorization); err == nil && e.TokenID == "" {
-		if t, err := auth.Authenticate(s.whole, bearer); err == nil {
-			if t.NodeID != "" {
-				return // an agent whose credential has expired renews it
-			}
-			s.setCaller(&e, t)
-		}
-	}
-	if e.TokenID != "" { // others could write into the log what they like
-		e.Object = objectOf(s.route(r), r.URL.Path)
-	}
-	switch {
-	case status == http.StatusForbidden:
-		e.Result = "forbidden"
-	case strings.HasPrefix(r.URL.Path, "/api/v1/auth/"):
-		e.Result = "wrong credentials"
-	case authorization == "":
-		return // a page that is not signed in, or a program that forgot its token
-	case e.TokenID != "":
-		e.Result = "expired token"
-	default:
-		e.Result = "wrong token"
-	}
-	s.Audit.RecordSoon(e)
 }
 
 func (s *Server) auditRoutes() {
@@ -178,11 +146,7 @@ func (s *Server) listAudit(ctx context.Context, in *listAuditIn) (*listOut[api.A
 	if err := s.fresh(ctx, in.ReadParams); err != nil {
 		return nil, err
 	}
-	q := audit.Query{Oldest: in.Sort == "seq", Limit: in.Limit, Match: func(e api.AuditEntry) bool {
-		return (in.Actor == "" || e.UserID == in.Actor || e.TokenID == in.Actor || contains(e.Name, in.Actor)) &&
-			(in.Action == "" || e.Action == in.Action) &&
-			(in.Object == "" || e.Object == in.Object || strings.HasSuffix(e.Object, "/"+in.Object))
-	}}
+	q := audit.Query{Oldest: in.Sort == "seq", Limit: in.Limit, Actor: in.Actor, Action: in.Action, Object: in.Object}
 	sort := "-seq"
 	if q.Oldest {
 		sort = "seq"
@@ -203,19 +167,18 @@ func (s *Server) listAudit(ctx context.Context, in *listAuditIn) (*listOut[api.A
 		*t.to = at
 	}
 	if in.Cursor != "" {
-		place, err := openCursor(in.Cursor, sort)
+		position, err := openCursor(in.Cursor, sort)
 		if err != nil {
 			return nil, err
 		}
-		if q.After, err = strconv.ParseUint(place, 10, 64); err != nil {
+		if q.After, err = strconv.ParseUint(position, 10, 64); err != nil {
 			return nil, problem.Field("cursor", "is not from a list: use the value of next")
 		}
 	}
 	entries, next, err := s.Audit.Read(ctx, q)
 	if err != nil {
-		p := problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "%v", err)
-		p.Hint = "check the object store; the other entries can be read with since and until"
-		return nil, p
+		return nil, problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "%v", err).
+			WithHint("check the object store; the other entries can be read with since and until")
 	}
 	out := listed(entries)
 	if next > 0 {

@@ -69,7 +69,7 @@ func (s *Server) listBackups(ctx context.Context, in *ListParams) (*one[api.Back
 
 func (s *Server) makeBackup(ctx context.Context, _ *struct{}) (*one[api.Backup], error) {
 	b, err := s.Backups.Now(ctx)
-	return &one[api.Backup]{b}, asGiven(err)
+	return &one[api.Backup]{b}, err
 }
 
 type backupScheduleOut struct {
@@ -92,7 +92,7 @@ type backupScheduleIn struct {
 func (s *Server) changeBackupSchedule(ctx context.Context, in *backupScheduleIn) (*backupScheduleOut, error) {
 	now := s.view(ctx).Backups()
 	status, err := s.Backups.SetSchedule(ctx, in.Body.Of(now.Schedule), in.indexOr(now.ScheduleIndex))
-	return &backupScheduleOut{etag(s.view(ctx).Backups().ScheduleIndex), status}, asGiven(err)
+	return &backupScheduleOut{etag(s.view(ctx).Backups().ScheduleIndex), status}, err
 }
 
 type storedFilesIn struct{ Body api.StoredFiles }
@@ -123,7 +123,7 @@ func (s *Server) downloadBackup(w http.ResponseWriter, r *http.Request) error {
 	unverified, _ := strconv.ParseBool(r.URL.Query().Get("unverified"))
 	f, err := s.Backups.Open(r.Context(), r.PathValue("name"), unverified)
 	if err != nil {
-		return asGiven(err)
+		return err
 	}
 	defer f.Close()
 	w.Header().Set("Content-Type", "application/octet-stream")

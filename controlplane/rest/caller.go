@@ -10,7 +10,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/danielgtaylor/huma/v2/adapters/humago"
+
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/controlplane/accounts"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/problem"
 )
@@ -27,31 +31,24 @@ func callerAddress(r *http.Request) netip.Addr {
 	return at.Addr()
 }
 
+// Sender is who sent a request. It is exported for huma, like ReadParams.
+type Sender struct{ from accounts.Sender }
+
+func senderOf(r *http.Request) accounts.Sender {
+	return accounts.Sender{Address: callerAddress(r), Marks: r.Header.Get(api.DeviceHeader)}
+}
+
+// Resolve implements huma.Resolver.
+func (c *Sender) Resolve(ctx huma.Context) []error {
+	r, _ := humago.Unwrap(ctx)
+	c.from = senderOf(r)
+	return nil
+}
+
 // wrongToken counts a request with a wrong token and returns how long its sender must wait.
 func (s *Server) wrongToken(r *http.Request) time.Duration {
 	s.metrics.wrongTokens.Inc()
-	from := callerAddress(r)
-	wait := s.wrong.Count(from, time.Now())
-	if wait > 0 && s.warned.due() {
-		s.Log.Warn("many requests with a wrong token; slowing them down", "address", from.String())
-	}
-	return wait
-}
-
-// occasionally limits how often something is logged.
-type occasionally struct {
-	mu   sync.Mutex
-	last time.Time
-}
-
-func (o *occasionally) due() bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if now := time.Now(); now.Sub(o.last) > time.Minute {
-		o.last = now
-		return true
-	}
-	return false
+	return s.accounts.WrongToken(callerAddress(r))
 }
 
 // streamCounts counts the open streams of each token.
@@ -66,31 +63,15 @@ var errAccessEnded = errors.New("the caller has lost access")
 // mayStay returns an error if the caller's token was revoked or has expired, or if their account was
 // disabled, since the request began. Streams ask it before they send more.
 func (s *Server) mayStay(ctx context.Context) error {
-	t, err := s.accounts().Token(auth.Caller(ctx).ID)
-	if err != nil || t.Expired(s.Clock()) {
-		return errAccessEnded
-	}
-	if _, err := auth.EffectiveRole(s.accounts(), t); err != nil {
+	if !s.accounts.Active(auth.Caller(ctx)) {
 		return errAccessEnded
 	}
 	return nil
 }
 
-// stillAllowed returns an error if the token of a person or a program was revoked, or has lost its role,
-// since the request began. Tokens are checked before the body is read, and a sender can hold that back.
+// stillAllowed returns an error if the caller has lost access or a role since the request began.
 func (s *Server) stillAllowed(ctx context.Context) error {
-	caller := auth.Caller(ctx)
-	if !caller.Role.Allows(api.RoleViewer) {
-		return nil
-	}
-	t, err := s.accounts().Token(caller.ID)
-	if err == nil {
-		t.Role, err = auth.EffectiveRole(s.accounts(), t)
-	}
-	if err != nil || !t.Role.Allows(caller.Role) {
-		return problem.New(http.StatusUnauthorized, api.ProblemUnauthorized, "your access has ended or changed during this request")
-	}
-	return nil
+	return s.accounts.StillAllowed(auth.Caller(ctx))
 }
 
 // whileAllowed returns a body that fails with the error of stillAllowed. It is for requests that change the

@@ -9,7 +9,6 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
-	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -119,13 +118,13 @@ func (s *Server) hello(_ context.Context, in *helloIn) (*one[api.HelloReply], er
 type bootstrapIn struct{ Body api.BootstrapRequest }
 
 func (s *Server) agree(_ context.Context, in *bootstrapIn) (*done, error) {
-	return nil, asGiven(s.Cluster.Agree(in.Body))
+	return nil, s.Cluster.Agree(in.Body)
 }
 
 type joinIn struct{ Body api.JoinRequest }
 
 func (s *Server) joinServer(ctx context.Context, in *joinIn) (*done, error) {
-	return nil, asGiven(s.Cluster.Join(ctx, in.Body))
+	return nil, s.Cluster.Join(ctx, in.Body)
 }
 
 type departIn struct {
@@ -135,14 +134,14 @@ type departIn struct {
 }
 
 func (s *Server) departServer(ctx context.Context, in *departIn) (*done, error) {
-	return nil, asGiven(s.Cluster.Depart(ctx, in.Body.ID))
+	return nil, s.Cluster.Depart(ctx, in.Body.ID)
 }
 
 type admitIn struct{ Body api.AdmitRequest }
 
 func (s *Server) admitServer(ctx context.Context, in *admitIn) (*one[api.AdmitReply], error) {
 	reply, err := s.Cluster.Admit(ctx, auth.Caller(ctx), in.Body)
-	return &one[api.AdmitReply]{reply}, asGiven(err)
+	return &one[api.AdmitReply]{reply}, err
 }
 
 var serverOrder = order[api.Peer]{id: func(p api.Peer) string { return p.ID }, by: map[string]func(api.Peer) string{
@@ -181,7 +180,7 @@ func (s *Server) gossipKey(ctx context.Context, in *readIn) (*one[api.GossipKeyS
 
 func (s *Server) rotateGossipKey(ctx context.Context, _ *struct{}) (*one[api.GossipKeyStatus], error) {
 	status, err := s.Cluster.RotateGossipKey(ctx)
-	return &one[api.GossipKeyStatus]{status}, asGiven(err)
+	return &one[api.GossipKeyStatus]{status}, err
 }
 
 type removeServerIn struct {
@@ -191,7 +190,7 @@ type removeServerIn struct {
 
 func (s *Server) removeServer(ctx context.Context, in *removeServerIn) (*listOut[api.Peer], error) {
 	if err := s.Cluster.Remove(ctx, in.ID, in.Force); err != nil {
-		return nil, asGiven(err)
+		return nil, err
 	}
 	return listed(s.Cluster.Peers(ctx)), nil
 }
@@ -203,11 +202,11 @@ func (s *Server) transfer(ctx context.Context, in *transferIn) (*done, error) {
 	if in.Body != nil {
 		to = in.Body.To
 	}
-	return nil, asGiven(s.Cluster.Transfer(ctx, to))
+	return nil, s.Cluster.Transfer(ctx, to)
 }
 
 func (s *Server) leave(ctx context.Context, _ *struct{}) (*done, error) {
-	return nil, asGiven(s.Cluster.Leave(ctx))
+	return nil, s.Cluster.Leave(ctx)
 }
 
 type settingsOut struct {
@@ -272,7 +271,7 @@ func (s *Server) changeStores(ctx context.Context, in *storesIn) (*storesOut, er
 		err = s.Cluster.ChangeStores(ctx, in.Body, in.indexOr(index))
 	}
 	if err != nil {
-		return nil, asGiven(err)
+		return nil, err
 	}
 	return s.stores(ctx, &readIn{})
 }
@@ -282,14 +281,5 @@ func (s *Server) storeKeys(ctx context.Context, in *readIn) (*one[api.Stores], e
 		return nil, err
 	}
 	stores, err := s.Cluster.Stores()
-	return &one[api.Stores]{stores}, asGiven(err)
-}
-
-// asGiven keeps a problem document from another package unchanged.
-func asGiven(err error) error {
-	var p *api.Problem
-	if err != nil && asProblemDocument(err, &p) {
-		return &problem.Error{Problem: *p}
-	}
-	return err
+	return &one[api.Stores]{stores}, err
 }

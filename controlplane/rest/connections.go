@@ -1,7 +1,6 @@
 package rest
 
 import (
-	"cmp"
 	"net/http"
 
 	"github.com/tunemesh/tunemesh/api"
@@ -14,8 +13,8 @@ import (
 func (s *Server) holdConnection(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if caller := auth.Caller(r.Context()); caller.ID != "" || r.Context().Value(needKey{}) == auth.Peer {
-			defer connlimit.Hold(r.Context(), s.holder(caller))()
-			w = s.unsent.Wrap(w, s.holder(caller))
+			defer connlimit.Hold(r.Context(), s.accounts.Holder(caller))()
+			w = s.unsent.Wrap(w, s.accounts.Holder(caller))
 		}
 		next.ServeHTTP(w, r)
 	})
@@ -23,19 +22,11 @@ func (s *Server) holdConnection(next http.Handler) http.Handler {
 
 // holdForwarded does the same for a request that only the leader's guard will see.
 func (s *Server) holdForwarded(r *http.Request) (release func()) {
-	if s.Cluster != nil && s.Cluster.IsPeer(r.Header.Get(api.PeerHeader)) {
-		return connlimit.Hold(r.Context(), s.holder(api.Token{}))
+	if s.byPeer(r) {
+		return connlimit.Hold(r.Context(), s.accounts.Holder(api.Token{}))
 	}
-	if bearer, err := auth.Bearer(r.Header.Get("Authorization")); err == nil {
-		if t, err := auth.Authenticate(s.accounts(), bearer); err == nil && !t.Expired(s.Clock()) {
-			return connlimit.Hold(r.Context(), s.holder(t))
-		}
+	if t, err := auth.Identify(s.whole, r.Header.Get("Authorization")); err == nil && !t.Expired(s.Clock()) {
+		return connlimit.Hold(r.Context(), s.accounts.Holder(t))
 	}
 	return func() {}
-}
-
-// holder returns whose share of connections, memory and readers a request uses. All tokens of a user count
-// together, and so do all sessions of a token. Programs do not, even if one token has made them all.
-func (s *Server) holder(t api.Token) string {
-	return cmp.Or(t.UserID, t.NodeID, auth.Origin(s.accounts(), t).ID, "servers")
 }

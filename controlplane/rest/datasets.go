@@ -14,7 +14,9 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/controlplane/accounts"
 	"github.com/tunemesh/tunemesh/controlplane/artifacts"
+	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/quota"
 	"github.com/tunemesh/tunemesh/controlplane/state"
@@ -62,7 +64,7 @@ func (s *Server) uploadDataset(w http.ResponseWriter, r *http.Request) error {
 		p.Hint = "curl --data-binary @file 'SERVER/api/v1/datasets?name=file.csv'"
 		return p
 	}
-	workspace, err := s.workspaceFor(r.Context(), r.URL.Query().Get("workspace"))
+	workspace, err := accounts.WorkspaceFor(s.view(r.Context()), r.URL.Query().Get("workspace"))
 	if err != nil {
 		return err
 	}
@@ -112,7 +114,7 @@ func (s *Server) uploadDataset(w http.ResponseWriter, r *http.Request) error {
 	if err := failpoint.At(failpoint.AfterDatasetStored); err != nil {
 		return err
 	}
-	d.Owner = owner(ctx)
+	d.Owner = accounts.Owner(auth.Caller(ctx))
 	d.CreatedAt = s.Clock().UTC()
 	result, err := s.Raft.Apply(ctx, state.CreateDataset{Dataset: d, Seen: seen})
 	if err != nil {

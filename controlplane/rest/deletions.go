@@ -138,7 +138,7 @@ func (s *Server) awaitDeletion(ctx context.Context, kind api.DeletionKind, id st
 // mayDelete returns an error unless the caller created something or is an admin of its workspace.
 func (s *Server) mayDelete(ctx context.Context, what, workspace string, by api.Owner) error {
 	createdBy := by.Name
-	if s.administers(ctx, workspace) || owns(ctx, by) {
+	if s.accounts.Controls(auth.Caller(ctx), workspace, by) {
 		return nil
 	}
 	if createdBy == "" {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/controlplane/accounts"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/catalog"
 	"github.com/tunemesh/tunemesh/controlplane/problem"
@@ -69,7 +70,7 @@ func (s *Server) createDeployment(ctx context.Context, in *createDeploymentIn) (
 	if j, err := view.Job(spec.Model); err == nil && spec.Workspace == "" {
 		spec.Workspace = state.HomeOf(j.Workspace)
 	}
-	workspace, err := s.workspaceFor(ctx, spec.Workspace)
+	workspace, err := accounts.WorkspaceFor(s.view(ctx), spec.Workspace)
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +103,7 @@ func (s *Server) createDeployment(ctx context.Context, in *createDeploymentIn) (
 	id := api.JobPrefix + ulid.Make().String()
 	command := state.CreateJob{
 		Spec:     api.JobSpec{ID: id, Workspace: spec.Workspace, Name: "serve " + spec.Model, Config: config, Pipeline: &pipeline},
-		Pipeline: pipeline.Normalize(), Model: model, Owner: owner(ctx), At: s.Clock().UTC(),
+		Pipeline: pipeline.Normalize(), Model: model, Owner: accounts.Owner(auth.Caller(ctx)), At: s.Clock().UTC(),
 	}
 	if serving.Job != "" {
 		command.Continues = []string{serving.Job} // it cannot be deleted while it is served

@@ -110,7 +110,7 @@ func (s *Server) editModel(ctx context.Context, in *editModelIn) (*one[api.Model
 // mayChange returns an error unless the caller created something or is an admin of its workspace.
 func (s *Server) mayChange(ctx context.Context, what, workspace string, by api.Owner) error {
 	createdBy := by.Name
-	if s.administers(ctx, workspace) || owns(ctx, by) {
+	if s.accounts.Controls(auth.Caller(ctx), workspace, by) {
 		return nil
 	}
 	if createdBy == "" {

@@ -4,7 +4,7 @@ import "net/http"
 
 // CheapPasswords makes the hashes of new passwords cheap. With the race detector, each takes half a
 // second otherwise.
-func (s *Server) CheapPasswords() { s.logins.passwords.Memory = 64 }
+func (s *Server) CheapPasswords() { s.accounts.Passwords.Memory = 64 }
 
 // Handlers with a part of the protection, for measuring what each part costs.
 

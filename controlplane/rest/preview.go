@@ -25,7 +25,7 @@ func (s *Server) checkRoutes() {
 
 // inspector reads stored files for the caller.
 func (s *Server) inspector(ctx context.Context) inspect.Inspector {
-	return s.files.For(s.view(ctx), s.holder(auth.Caller(ctx)))
+	return s.files.For(s.view(ctx), s.accounts.Holder(auth.Caller(ctx)))
 }
 
 type previewIn struct {

@@ -209,6 +209,9 @@ func listed[T any](items []T) *listOut[T] {
 
 type one[T any] struct{ Body T }
 
+// respond turns the result of a rule into that of a handler.
+func respond[T any](body T, err error) (*one[T], error) { return &one[T]{body}, err }
+
 type readIn struct{ ReadParams }
 
 type readID struct {

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/controlplane/accounts"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/events"
 	"github.com/tunemesh/tunemesh/controlplane/inspect"
@@ -181,11 +182,8 @@ type Server struct {
 	streams    chan struct{} // one element per open stream
 	streamsOf  streamCounts
 	unsent     connlimit.Unsent
-	wrong      auth.WrongTokens
-	logins     *logins
-	rates      auth.Quotas
-	warned     occasionally
 	files      *inspect.Files
+	accounts   *accounts.Service
 	ui         *ui.UI
 	running    *progress
 	feed       *feed
@@ -209,8 +207,11 @@ func New(c Config) (*Server, error) {
 	if c.Raft == nil || c.Store == nil || c.Dispatch == nil || c.Events == nil || c.Objects == nil {
 		return nil, errors.New("rest: Raft, Store, Dispatch, Events and Objects are required")
 	}
-	s := &Server{Config: c.withDefaults(), whole: c.Store, mux: http.NewServeMux(), rules: auth.Rules{}, chunks: newChunkCache(), challenges: newChallenges(), seals: newSeals(), logins: newLogins(), running: newProgress(), curves: newCurveCache()}
+	s := &Server{Config: c.withDefaults(), whole: c.Store, mux: http.NewServeMux(), rules: auth.Rules{}, chunks: newChunkCache(), challenges: newChallenges(), seals: newSeals(), running: newProgress(), curves: newCurveCache()}
 	s.Raft = scopedRaft{c.Raft, s.view, s.stillAllowed}
+	s.accounts = accounts.New(accounts.Config{
+		Store: c.Store, Raft: s.Raft, Cluster: c.Cluster, Passwords: auth.NewPasswords(), Clock: s.Clock, Log: s.Log,
+	})
 	if c.Leader != nil {
 		s.Dispatch = &mirror{leader: c.Leader, store: c.Store, progress: s.running, log: s.Log}
 	}
@@ -257,11 +258,7 @@ func New(c Config) (*Server, error) {
 }
 
 func (s *Server) guard() auth.Guard {
-	guard := auth.Guard{Rules: s.rules, Tokens: s.whole, Route: s.route, Refuse: writeProblem, Wrong: s.wrongToken, Clock: s.Clock}
-	if s.Cluster != nil {
-		guard.Peer = func(r *http.Request) bool { return s.Cluster.IsPeer(r.Header.Get(api.PeerHeader)) }
-	}
-	return guard
+	return auth.Guard{Rules: s.rules, Tokens: s.whole, Route: s.route, Refuse: writeProblem, Peer: s.byPeer, Wrong: s.wrongToken, Clock: s.Clock}
 }
 
 // Handler returns the handler of all routes. Its http.Server must have no WriteTimeout:

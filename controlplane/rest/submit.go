@@ -8,6 +8,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/controlplane/accounts"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/planning"
 	"github.com/tunemesh/tunemesh/controlplane/state"
@@ -27,7 +28,7 @@ func (s *Server) planner(ctx context.Context, view state.View) planning.Planner 
 
 // plannerFor settles the workspace of a job, and returns its planner.
 func (s *Server) plannerFor(ctx context.Context, spec *api.JobSpec) (planning.Planner, error) {
-	view, err := planning.Settle(s.view(ctx), spec, func(named string) (string, error) { return s.workspaceFor(ctx, named) })
+	view, err := planning.Settle(s.view(ctx), spec, func(named string) (string, error) { return accounts.WorkspaceFor(s.view(ctx), named) })
 	return s.planner(ctx, view), err
 }
 
@@ -79,7 +80,7 @@ func (s *Server) submitJob(ctx context.Context, in *submitIn) (*submitOut, error
 			return nil, err
 		}
 	}
-	command.Owner, command.At, command.TraceParent = owner(ctx), s.Clock().UTC(), tracing.Parent(ctx)
+	command.Owner, command.At, command.TraceParent = accounts.Owner(auth.Caller(ctx)), s.Clock().UTC(), tracing.Parent(ctx)
 	result, err := s.Raft.Apply(ctx, command)
 	if err != nil && keyed {
 		return nil, reused(err)

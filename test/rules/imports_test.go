@@ -68,6 +68,7 @@ var mayImport = map[string][]string{
 	"cli/upgrade":            {"api", "cli", "internal/release", "nodeagent"},
 	"cmd":                    {"api", "cli", "controlplane", "nodeagent/launcher", "trainer/builtin", "trainer/stage/preprocessing", "trainer/trial"},
 	"controlplane":           {"api", "internal/connlimit", "api/contract", "internal/mesh", "scheduler"},
+	"controlplane/accounts":  {"api", "controlplane/audit", "controlplane/auth", "controlplane/problem", "controlplane/quota", "controlplane/state", "internal/connlimit"},
 	"controlplane/artifacts": {"api"},
 	"controlplane/auth":      {"internal/connlimit", "api"},
 	"controlplane/consensus": {"controlplane/state"},

@@ -10,38 +10,38 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// Quota is how much each caller may send per minute. A whole minute's worth may come at once.
-type Quota struct {
+// Rate is how much each caller may send per minute. A whole minute's worth may come at once.
+type Rate struct {
 	Name      string
 	PerMinute int
 }
 
-// Quotas counts the requests of each caller.
-type Quotas struct{ callers buckets[counted] }
+// Rates counts the requests of each caller.
+type Rates struct{ callers buckets[counted] }
 
-type counted struct{ who, quota string }
+type counted struct{ who, rate string }
 
-// Standing is what a caller has left of a quota.
+// Standing is what a caller has left of a limit.
 type Standing struct {
-	Quota
+	Rate
 	Left int
-	// Full is the time until the whole quota is available again.
+	// Full is the time until the whole limit is available again.
 	Full time.Duration
 	// Wait is how long the caller must wait before the next request. It is 0 if this one may pass.
 	Wait time.Duration
 }
 
-// Count counts a request towards quotas. It returns the standing in the first one that is used up,
-// and otherwise in the one of which the least is left. A request that one quota refuses does not
+// Count counts a request towards limits. It returns the standing in the first one that is used up,
+// and otherwise in the one of which the least is left. A request that one limit refuses does not
 // count towards those after it.
-func (q *Quotas) Count(who string, now time.Time, quotas ...Quota) Standing {
+func (q *Rates) Count(who string, now time.Time, rates ...Rate) Standing {
 	var out Standing
-	for i, quota := range quotas {
-		perSecond := rate.Limit(quota.PerMinute) / 60
-		limit := q.callers.get(counted{who, quota.Name}, perSecond, quota.PerMinute, now)
+	for i, r := range rates {
+		perSecond := rate.Limit(r.PerMinute) / 60
+		limit := q.callers.get(counted{who, r.Name}, perSecond, r.PerMinute, now)
 		passes := limit.AllowN(now, 1)
 		left := limit.TokensAt(now)
-		s := Standing{Quota: quota, Left: max(0, int(left)), Full: after(float64(quota.PerMinute)-left, perSecond)}
+		s := Standing{Rate: r, Left: max(0, int(left)), Full: after(float64(r.PerMinute)-left, perSecond)}
 		if !passes {
 			s.Left, s.Wait = 0, max(after(1-left, perSecond), time.Millisecond)
 			return s

@@ -8,10 +8,10 @@ import (
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 )
 
-func TestAQuotaIsPerCallerAndRefillsEvenly(t *testing.T) {
-	var q auth.Quotas
+func TestARateIsPerCallerAndRefillsEvenly(t *testing.T) {
+	var q auth.Rates
 	now := time.Unix(1_000_000, 0)
-	jobs, all := auth.Quota{Name: "jobs", PerMinute: 5}, auth.Quota{Name: "requests", PerMinute: 100}
+	jobs, all := auth.Rate{Name: "jobs", PerMinute: 5}, auth.Rate{Name: "requests", PerMinute: 100}
 	for i := range 5 {
 		if s := q.Count("anna", now, jobs, all); s.Wait != 0 || s.Name != "jobs" || s.Left != 4-i {
 			t.Fatalf("request %d: %+v", i+1, s)
@@ -30,7 +30,7 @@ func TestAQuotaIsPerCallerAndRefillsEvenly(t *testing.T) {
 	if s := q.Count("anna", now.Add(refused.Wait), jobs, all); s.Wait != 0 {
 		t.Errorf("after the wait: %+v", s)
 	}
-	if s := q.Count("anna", now.Add(refused.Wait), auth.Quota{Name: "jobs", PerMinute: 50}); s.Wait != 0 && s.Wait > 2*time.Second {
+	if s := q.Count("anna", now.Add(refused.Wait), auth.Rate{Name: "jobs", PerMinute: 50}); s.Wait != 0 && s.Wait > 2*time.Second {
 		t.Errorf("after the limit was raised: %+v", s)
 	}
 	h := http.Header{}
@@ -41,10 +41,10 @@ func TestAQuotaIsPerCallerAndRefillsEvenly(t *testing.T) {
 }
 
 // Somebody with many addresses must not use up the memory.
-func TestQuotasForgetQuietCallers(t *testing.T) {
-	var q auth.Quotas
+func TestRatesForgetQuietCallers(t *testing.T) {
+	var q auth.Rates
 	now := time.Unix(1_000_000, 0)
-	all := auth.Quota{Name: "requests", PerMinute: 2}
+	all := auth.Rate{Name: "requests", PerMinute: 2}
 	for i := range 50_000 {
 		q.Count(string(rune(i+1000)), now.Add(time.Duration(i)*time.Millisecond), all)
 	}
