@@ -84,7 +84,8 @@ func newFile(name string, data []byte) file {
 }
 
 // Serve responds if the request is for the page or one of its files. The page itself decides what
-// a path such as /runs/ID shows, so every path for which a browser wants a page gets it.
+// a path such as /runs/ID shows, so every path for which a browser wants a page gets it. So does every client
+// that requests /, such as a monitor.
 func (u *UI) Serve(w http.ResponseWriter, r *http.Request) bool {
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		return false
@@ -94,7 +95,7 @@ func (u *UI) Serve(w http.ResponseWriter, r *http.Request) bool {
 	switch {
 	case ok:
 		h.Set("Cache-Control", "public, max-age=31536000, immutable")
-	case !strings.HasPrefix(r.URL.Path, folder) && strings.Contains(r.Header.Get("Accept"), "text/html"):
+	case r.URL.Path == "/", !strings.HasPrefix(r.URL.Path, folder) && strings.Contains(r.Header.Get("Accept"), "text/html"):
 		f = u.index
 		h.Set("Cache-Control", "no-cache")
 		h.Set("Content-Security-Policy", policy)

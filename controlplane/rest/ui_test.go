@@ -51,3 +51,16 @@ func TestTheWebUIIsServedWithEveryFileThatItLoads(t *testing.T) {
 		t.Errorf("an unknown route of the API: %s", resp.Status)
 	}
 }
+
+// Monitors and link previews request the address of the server without asking for HTML.
+func TestTheFrontPageExistsForEveryClient(t *testing.T) {
+	t.Parallel()
+	m := newMesh(t)
+	for _, method := range []string{"GET", "HEAD"} {
+		for path, want := range map[string]int{"/": http.StatusOK, "/jobs.json": http.StatusNotFound} {
+			if status := m.status(t, method, path, "", ""); status != want {
+				t.Errorf("%s %s: %d, want %d", method, path, status, want)
+			}
+		}
+	}
+}
