@@ -28,6 +28,7 @@ type AdviceFinding struct {
 	Fix        string         `json:"fix,omitempty" doc:"what to do about it"`
 	Confidence float64        `json:"confidence" doc:"how sure the rule is, from 0 to 1" example:"0.9"`
 	Evidence   AdviceEvidence `json:"evidence" doc:"what the finding rests on"`
+	Setting    *PlanSetting   `json:"setting,omitempty" doc:"the one setting that the finding suggests, with its reason"`
 	// ConfigPatch is merged into the job's config (RFC 7396).
 	ConfigPatch json.RawMessage `json:"config_patch,omitempty" doc:"settings that put the advice into effect, to merge into a job's config"`
 }
@@ -99,6 +100,7 @@ type ModelChoice struct {
 	Seconds     float64 `json:"seconds,omitempty" doc:"expected duration of the training; absent if it is unknown"`
 	MemoryBytes int64   `json:"memory_bytes,omitempty"`
 	Note        string  `json:"note" doc:"what speaks for or against it"`
+	Better      bool    `json:"better,omitempty" doc:"it usually gives better results than the suggested model, and is trained in time too"`
 	Pull        string  `json:"pull,omitempty" doc:"command that adds the model to the mesh; absent if it is there" example:"tunemesh model pull hf:HuggingFaceTB/SmolLM2-135M-Instruct"`
 }
 

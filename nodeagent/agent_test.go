@@ -412,7 +412,7 @@ func TestFailuresHaveTheRightClass(t *testing.T) {
 		code  string
 		text  string
 	}{
-		1:  {shell(1, `echo boom >&2; exit 3`), "crashed", "CRASHED", "exit code 3 and wrote no result; its last lines were:\nboom"},
+		1:  {shell(1, `echo boom >&2; exit 3`), "crashed", "CRASHED", "exit code 3 and wrote no result;\nits last lines were:\nboom"},
 		2:  {shell(2, `kill -SEGV $$`), "crashed", "CRASHED", "signal SIGSEGV"},
 		3:  {shell(3, succeed+`; exit 9`), "crashed", "BAD_EXIT", "exit code 9"},
 		4:  {shell(4, `echo nonsense > "$TUNEMESH_RESULT"`), "internal", "BAD_RESULT", "cannot read the stage's result"},

@@ -227,10 +227,7 @@ func (r *runner) crash(exit launcher.Exit, why reason) *api.StageError {
 		return e
 	}
 	lines := lastLines(r.p.events())
-	detail := ""
-	if lines != "" {
-		detail = "; its last lines were:\n" + lines
-	}
+	detail := contract.LastLines(lines)
 	switch {
 	case exit.OOMKilled || containsAny(lines, "out of memory", "Cannot allocate memory", "memory exhausted", "MemoryError"):
 		e := failure(contract.ClassResources, "OUT_OF_MEMORY", "the stage ran out of memory after using %d MiB and ended with %s%s", exit.MaxRSS>>20, ending(exit), detail)

@@ -1,7 +1,5 @@
 package contract
 
-import "strings"
-
 // PreviewModelFiles are the files of a base model that a preview reads.
 var PreviewModelFiles = []string{"config.json", "tokenizer.json", "tokenizer_config.json", "chat_template.jinja", "generation_config.json", "special_tokens_map.json"}
 
@@ -74,7 +72,7 @@ type PreviewFault struct {
 // NewPreviewFault describes the error of a stage.
 func NewPreviewFault(stage string, err error) PreviewFault {
 	e := AsError(err)
-	return PreviewFault{Stage: stage, Code: e.Code, Message: strings.TrimPrefix(e.Error(), e.Code+": "), Row: e.Row, Column: e.Column, Hint: e.Hint}
+	return PreviewFault{Stage: stage, Code: e.Code, Message: e.located(), Row: e.Row, Column: e.Column, Hint: e.Hint}
 }
 
 // PreviewLength is the length of a row that exceeds the token limit.

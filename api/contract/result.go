@@ -85,8 +85,9 @@ func (c Class) Retryable() bool {
 
 // Error describes why a stage failed, for people and for the scheduler.
 type Error struct {
-	Class   Class  `json:"class"`
-	Code    string `json:"code"` // UPPER_SNAKE: MISSING_VALUES
+	Class Class  `json:"class"`
+	Code  string `json:"code"` // UPPER_SNAKE: MISSING_VALUES
+	// Message says in its first line what happened. Further lines may quote what a program has printed.
 	Message string `json:"message"`
 	File    string `json:"file,omitempty"`
 	Row     int64  `json:"row,omitempty"` // counted from 1; the header is row 1
@@ -95,12 +96,16 @@ type Error struct {
 	Hint    string `json:"hint,omitempty"`  // what to do about it
 	// Columns are those of the file, if it was read, so that a person can choose from them.
 	Columns []string `json:"-"`
-	// Figures are measured values for the event that reports the error.
+	// Figures are measured values for the event that reports the error. Under the key config_patch, there may be
+	// settings that avoid the error, as a document to merge into the job's config.
 	Figures map[string]any `json:"figures,omitempty"`
 }
 
 // Error returns the code, the place (file, row, column, config field) and the message.
-func (e *Error) Error() string {
+func (e *Error) Error() string { return e.Code + ": " + e.located() }
+
+// located returns the place and the message.
+func (e *Error) located() string {
 	var place []string
 	if e.File != "" {
 		place = append(place, e.File)
@@ -115,9 +120,18 @@ func (e *Error) Error() string {
 		place = append(place, "config "+e.Field)
 	}
 	if len(place) == 0 {
-		return e.Code + ": " + e.Message
+		return e.Message
 	}
-	return e.Code + ": " + strings.Join(place, ", ") + ": " + e.Message
+	return strings.Join(place, ", ") + ": " + e.Message
+}
+
+// LastLines returns what to append to an error's message in order to quote the end of a program's output. The
+// quotation begins on a new line, so that the first line remains the summary.
+func LastLines(output string) string {
+	if output == "" {
+		return ""
+	}
+	return ";\nits last lines were:\n" + output
 }
 
 // CodeDiskFull is the code of errors caused by a full disk. Such an error does not use up a
