@@ -11,11 +11,25 @@ import (
 
 // alternative is a change of settings that makes a training run fit.
 type alternative struct {
-	settings string // "training.batch_size=4"
+	settings []assignment
 	bytes    int64
 }
 
-func (a alternative) String() string { return fmt.Sprintf("%s (%s)", a.settings, Bytes(a.bytes)) }
+// assignment gives a value to the setting with a path.
+type assignment struct {
+	path  string
+	value any
+}
+
+func set(path string, value any) []assignment { return []assignment{{path, value}} }
+
+func (a alternative) String() string {
+	var parts []string
+	for _, s := range a.settings {
+		parts = append(parts, fmt.Sprintf("%s=%v", s.path, s.value))
+	}
+	return fmt.Sprintf("%s (%s)", strings.Join(parts, " and "), Bytes(a.bytes))
+}
 
 // refusal returns the error for a training run that does not fit: what needs the memory, and
 // which settings would fit.
@@ -25,18 +39,23 @@ func refusal(c contract.TrainingConfig, s Shape, m Machine, d Data, least Plan) 
 		Class: contract.ClassResources, Code: "DOES_NOT_FIT", Field: field,
 		Message: fmt.Sprintf("the training needs %s of memory (%s), but can use at most %s of the %s %s", Bytes(least.Estimate.Total()), parts(least.Estimate), Bytes(m.budget()), Bytes(m.Memory), m.MemoryLabel),
 	}
-	var fits []string
-	for _, a := range alternatives(c, s, m, d) {
-		fits = append(fits, a.String())
-	}
+	fits := alternatives(c, s, m, d)
 	if a, ok := withNative(c, s, m, d); ok {
-		fits = append(fits, a.String())
+		fits = append(fits, a)
 	}
 	if len(fits) == 0 {
 		e.Hint = "no other settings fit either: use a smaller model or a machine with more memory"
 		return e
 	}
-	e.Hint = "to make it fit, set " + strings.Join(fits, "; or ")
+	texts, first := make([]string, len(fits)), map[string]any{}
+	for i, a := range fits {
+		texts[i] = a.String()
+	}
+	for _, s := range fits[0].settings {
+		first[s.path] = s.value
+	}
+	e.Hint = "to make it fit, set " + strings.Join(texts, "; or ")
+	e.Figures = map[string]any{"config_patch": contract.Patch(first)}
 	return e
 }
 
@@ -46,9 +65,9 @@ func withNative(c contract.TrainingConfig, s Shape, m Machine, d Data) (alternat
 	if m.Torch == nil || !m.Torch.shares() {
 		return alternative{}, false
 	}
-	settings := "training.engine=native"
+	settings := set("training.engine", "native")
 	if c.Workers > 1 {
-		settings += " and " + oneWorker(&c)
+		settings = append(settings, oneWorker(&c)...)
 	}
 	m.Torch = nil
 	out, err := ChooseSettings(c, s, m, d)
@@ -96,8 +115,8 @@ func blame(c contract.TrainingConfig, m Machine, least Plan) string {
 
 // change is a change of one setting.
 type change struct {
-	setting string // "training.rank=8"
-	apply   func(c *contract.TrainingConfig, d *Data)
+	settings []assignment
+	apply    func(c *contract.TrainingConfig, d *Data)
 }
 
 // alternatives lists single changes that make the training fit: of each kind the smallest.
@@ -106,10 +125,10 @@ func alternatives(c contract.TrainingConfig, s Shape, m Machine, d Data) []alter
 	try := func(changes ...change) (alternative, bool) {
 		c, d := c, d
 		m := m
-		var settings []string
+		var settings []assignment
 		for _, ch := range changes {
 			ch.apply(&c, &d)
-			settings = append(settings, ch.setting)
+			settings = append(settings, ch.settings...)
 		}
 		quantized := c.BasePrecision == "int8" || c.BasePrecision == "int4"
 		if quantized && c.Sharding == "fsdp" {
@@ -120,7 +139,7 @@ func alternatives(c contract.TrainingConfig, s Shape, m Machine, d Data) []alter
 		}
 		for _, v := range variantsOf(c, s, m, d) {
 			if out := planFor(c, s, m, d, v); m.fits(out.Estimate) {
-				return alternative{strings.Join(settings, " and "), out.Estimate.Total()}, true
+				return alternative{settings, out.Estimate.Total()}, true
 			}
 		}
 		return alternative{}, false
@@ -159,13 +178,13 @@ func kindsOf(c contract.TrainingConfig, s Shape, m Machine, d Data) [][]change {
 	var packing, batch, length, precision, rank, method []change
 	// Smaller micro-batches with the same samples per step.
 	for n := cmp.Or(c.PackingTokens, d.tokens(max(c.BatchSize, 1))) / 2; c.PackingTokens+c.BatchSize > 1 && n >= d.longest(); n /= 2 {
-		packing = append(packing, change{fmt.Sprintf("training.packing_tokens=%d", n), func(c *contract.TrainingConfig, _ *Data) { c.PackingTokens = n }})
+		packing = append(packing, change{set("training.packing_tokens", n), func(c *contract.TrainingConfig, _ *Data) { c.PackingTokens = n }})
 	}
 	for b := c.BatchSize / 2; b >= 1 && c.PackingTokens == 0; b /= 2 {
-		batch = append(batch, change{fmt.Sprintf("training.batch_size=%d", b), func(c *contract.TrainingConfig, _ *Data) { c.BatchSize = b }})
+		batch = append(batch, change{set("training.batch_size", b), func(c *contract.TrainingConfig, _ *Data) { c.BatchSize = b }})
 	}
 	for l := (d.longest() - 1) / 32 * 32; l >= 32; l -= 32 {
-		length = append(length, change{fmt.Sprintf("preprocessing.max_length=%d", l), func(_ *contract.TrainingConfig, d *Data) { *d = d.shorter(l) }})
+		length = append(length, change{set("preprocessing.max_length", l), func(_ *contract.TrainingConfig, d *Data) { *d = d.shorter(l) }})
 	}
 	current, size := c.BasePrecision, s.baseBytes
 	if m.Torch != nil {
@@ -177,15 +196,15 @@ func kindsOf(c contract.TrainingConfig, s Shape, m Machine, d Data) [][]change {
 	if c.Method != "full" && current != "auto" && current != "" {
 		for _, p := range []string{"bf16", "int8", "int4"} {
 			if size(p) < size(current) {
-				precision = append(precision, change{"training.base_precision=" + p, func(c *contract.TrainingConfig, _ *Data) { c.BasePrecision = p }})
+				precision = append(precision, change{set("training.base_precision", p), func(c *contract.TrainingConfig, _ *Data) { c.BasePrecision = p }})
 			}
 		}
 	}
 	if c.Method == "full" {
-		method = append(method, change{"training.method=lora", func(c *contract.TrainingConfig, _ *Data) { c.Method = "lora"; c.BasePrecision = "auto" }})
+		method = append(method, change{set("training.method", "lora"), func(c *contract.TrainingConfig, _ *Data) { c.Method = "lora"; c.BasePrecision = "auto" }})
 	} else {
 		for r := c.Rank / 2; r >= 4; r /= 2 {
-			rank = append(rank, change{fmt.Sprintf("training.rank=%d", r), func(c *contract.TrainingConfig, _ *Data) { c.Rank = r }})
+			rank = append(rank, change{set("training.rank", r), func(c *contract.TrainingConfig, _ *Data) { c.Rank = r }})
 		}
 	}
 	return [][]change{packing, batch, precision, length, rank, method, workerChanges(c, m)}
@@ -204,19 +223,19 @@ func workerChanges(c contract.TrainingConfig, m Machine) []change {
 			out = append(out, change{oneWorker(&changed), func(c *contract.TrainingConfig, _ *Data) { oneWorker(c) }})
 			continue
 		}
-		out = append(out, change{fmt.Sprintf("training.workers=%d", n), func(c *contract.TrainingConfig, _ *Data) { c.Workers = n }})
+		out = append(out, change{set("training.workers", n), func(c *contract.TrainingConfig, _ *Data) { c.Workers = n }})
 	}
 	if !m.Torch.shares() && !m.Torch.Sharded {
-		out = append(out, change{"training.sharding=fsdp", func(c *contract.TrainingConfig, _ *Data) { c.Sharding = "fsdp" }})
+		out = append(out, change{set("training.sharding", "fsdp"), func(c *contract.TrainingConfig, _ *Data) { c.Sharding = "fsdp" }})
 	}
 	return out
 }
 
 // oneWorker changes c to a single worker and returns the changed settings.
-func oneWorker(c *contract.TrainingConfig) string {
-	settings := "training.workers=1"
+func oneWorker(c *contract.TrainingConfig) []assignment {
+	settings := set("training.workers", 1)
 	if c.Sharding == "fsdp" {
-		settings += " and training.sharding=none"
+		settings = append(settings, assignment{"training.sharding", "none"})
 	}
 	c.Workers, c.Sharding = 1, "none"
 	return settings

@@ -1,6 +1,7 @@
 package plan_test
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"regexp"
@@ -211,6 +212,11 @@ func TestTheNearestSettingsFit(t *testing.T) {
 		list, ok := strings.CutPrefix(e.Hint, "to make it fit, set ")
 		if !ok {
 			return
+		}
+		if patch, err := contract.ParseConfig(e.Figures["config_patch"].(json.RawMessage), true); err != nil {
+			t.Fatalf("%s: the patch is no config: %v", e.Hint, err)
+		} else if n := patch.Training.BatchSize; strings.HasPrefix(list, "training.batch_size=") && !strings.HasPrefix(list, fmt.Sprintf("training.batch_size=%d ", n)) {
+			t.Fatalf("%s: the patch has the batch size %d", e.Hint, n)
 		}
 		for _, one := range strings.Split(list, "; or ") {
 			changed, at := c, length

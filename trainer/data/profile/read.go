@@ -169,14 +169,15 @@ func readRows(ctx context.Context, f io.ReadSeeker, o table.Options, progress fu
 			stats[i].add(seed, cell)
 		}
 	}
+	skippedTexts := false
 	for i := range stats {
 		col := stats[i].column()
 		if col.Nested = rows.Nested(i); col.Name == "" {
-			p.skip(i, col)
+			skippedTexts = p.skip(i, col) || skippedTexts
 			continue
 		}
 		p.Columns = append(p.Columns, col)
 	}
 	p.converted()
-	return p, p.refuseTitle(len(stats))
+	return p, p.refuseTitle(len(stats), skippedTexts)
 }

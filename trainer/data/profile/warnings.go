@@ -32,20 +32,21 @@ func (p *Profile) converted() {
 	}
 }
 
-// skip warns of a column without a name. pandas writes its index as such a column.
-func (p *Profile) skip(i int, c Column) {
+// skip warns of a column without a name. pandas writes its index as such a column. skip reports
+// whether texts are lost with it.
+func (p *Profile) skip(i int, c Column) (texts bool) {
 	message := fmt.Sprintf("column %d has no name and is skipped", i+1)
-	if !c.Numeric && c.Filled > 0 {
+	if texts = !c.Numeric && c.Filled > 0; texts {
 		message += fmt.Sprintf(", although %d rows have a value in it: %s", c.Filled, table.Quoted(c.Examples[0]))
 	}
 	p.warn("UNNAMED_COLUMN", "", message, "give it a name in the first row if you need it")
+	return texts
 }
 
 // refuseTitle returns an error if the first row of a table with several columns seems to be a title:
 // only its first cell has text, but others have values below it.
-func (p *Profile) refuseTitle(columns int) error {
-	skipped := slices.ContainsFunc(p.Warnings, func(w Warning) bool { return w.Code == "UNNAMED_COLUMN" && strings.Contains(w.Message, "although") })
-	if columns < 2 || len(p.Columns) != 1 || !skipped {
+func (p *Profile) refuseTitle(columns int, skippedTexts bool) error {
+	if columns < 2 || len(p.Columns) != 1 || !skippedTexts {
 		return nil
 	}
 	return &contract.Error{

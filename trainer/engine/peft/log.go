@@ -64,10 +64,7 @@ func (l *logLines) line(text string) {
 func (l *logLines) tail() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.last) == 0 {
-		return ""
-	}
-	return "; last output: " + strings.Join(l.last, " | ")
+	return contract.LastLines(strings.Join(l.last, "\n"))
 }
 
 var _ io.Writer = (*logLines)(nil)

@@ -75,7 +75,7 @@ func (t *trainer) loadInitAdapter(in contract.Input) error {
 	t.config.Training, t.initial = chosen, tensors
 	t.continued = &Continued{From: name, SHA256: sum.SHA256, Rank: chosen.Rank, Alpha: chosen.Alpha, RSLoRA: chosen.RSLoRA, TargetModules: chosen.TargetModules}
 	for _, s := range settings {
-		t.emit.Info(fmt.Sprintf("%s is %s: %s", s.Field, s.Value, s.Reason), map[string]any{"field": s.Field, "value": s.Value})
+		t.announce(plan.Setting{Field: s.Field, Value: s.Value, Reason: s.Reason}, nil)
 	}
 	t.emit.Info("continuing from the adapter of "+name, map[string]any{"field": "training.init_adapter", "sha256": sum.SHA256})
 	return nil

@@ -8,6 +8,7 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/data/sample"
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
 	"github.com/tunemesh/tunemesh/trainer/lm/preference"
+	"github.com/tunemesh/tunemesh/trainer/plan"
 )
 
 // crossEntropy is the objective that learns all answers.
@@ -29,7 +30,7 @@ func (t *trainer) chooseObjective(contract.Input) error {
 			*o = crossEntropy
 			return nil
 		}
-		t.emit.Info(fmt.Sprintf("training.objective is %s: %s", *o, why), map[string]any{"field": "training.objective", "value": *o})
+		t.announce(plan.Setting{Field: "training.objective", Value: *o, Reason: why}, nil)
 	}
 	needs := ""
 	switch *o {

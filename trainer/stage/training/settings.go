@@ -3,6 +3,7 @@ package training
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"runtime"
 	"slices"
 
@@ -48,13 +49,20 @@ func (t *trainer) chooseSettings(in contract.Input) error {
 	t.state.Chosen = ChosenSettings{BatchSize: out.Training.BatchSize, GradientAccum: out.Training.GradientAccum, PackingTokens: out.Training.PackingTokens,
 		BasePrecision: out.Training.BasePrecision, LearningRate: out.Training.LearningRate, Compute: out.Training.Compute}
 	for _, s := range out.Settings {
-		fields := map[string]any{"field": s.Field, "value": s.Value}
+		var more map[string]any
 		if s.Field == "memory" {
-			fields["estimated_bytes"], fields["parts"] = out.Estimate.Total(), out.Estimate.Parts
+			more = map[string]any{"estimated_bytes": out.Estimate.Total(), "parts": out.Estimate.Parts}
 		}
-		t.emit.Info(fmt.Sprintf("%s is %s: %s", s.Field, s.Value, s.Reason), fields)
+		t.announce(s, more)
 	}
 	return nil
+}
+
+// announce logs a setting that the stage has chosen itself. The web UI shows it from the event's fields.
+func (t *trainer) announce(s plan.Setting, more map[string]any) {
+	fields := map[string]any{"field": s.Field, "value": s.Value, "reason": s.Reason}
+	maps.Copy(fields, more)
+	t.emit.Info(fmt.Sprintf("%s is %s: %s", s.Field, s.Value, s.Reason), fields)
 }
 
 // fit chooses settings that fit into the reserved memory. If there are none, it uses the free
