@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -202,18 +201,14 @@ func (s *Server) runOf(ctx context.Context, job api.JobDetail) (assistant.Run, e
 			Count float64 `json:"count"`
 		}
 		_ = json.Unmarshal(e.Fields, &f)
-		out.Notes = append(out.Notes, assistant.Note{Code: e.ErrorCode, Message: withoutCode(e.ErrorCode, e.Message), Event: e.Seq, Step: f.Step, Rows: f.Rows, Share: f.Count / rows})
+		for _, st := range job.Stages { // the event of an error has its code and place before the message
+			if e.Level == api.LevelError && st.Fence == e.Fence && st.Error != nil && st.Error.Code == e.ErrorCode {
+				e.Message = st.Error.Message
+			}
+		}
+		out.Notes = append(out.Notes, assistant.Note{Code: e.ErrorCode, Message: e.Message, Event: e.Seq, Step: f.Step, Rows: f.Rows, Share: f.Count / rows})
 	}
 	return out, nil
-}
-
-// withoutCode returns the message of an error without its code and setting.
-func withoutCode(code, message string) string {
-	message, failed := strings.CutPrefix(message, code+": ")
-	if setting, rest, ok := strings.Cut(message, ": "); failed && ok && strings.HasPrefix(setting, "config ") {
-		return rest
-	}
-	return message
 }
 
 // runBefore returns the last earlier training on the same data, or nil.
@@ -259,7 +254,7 @@ func settingsOf(job api.JobDetail) assistant.Settings {
 	var out assistant.Settings
 	if c, err := contract.ParseConfig(job.Config, false); err == nil {
 		t := c.WithDefaults().Training
-		out = assistant.Settings{OwnRate: c.Training.LearningRate != 0, BatchSize: t.BatchSize, GradientAccum: t.GradientAccum, MaxLength: c.Preprocessing.MaxLength, Epochs: t.Epochs, Rank: t.Rank, LearningRate: t.LearningRate}
+		out = assistant.Settings{OwnRate: c.Training.LearningRate != 0, BatchSize: t.BatchSize, GradientAccum: t.GradientAccum, MaxLength: c.Preprocessing.MaxLength, Epochs: t.Epochs, MaxSteps: t.MaxSteps, LearningRate: t.LearningRate}
 	}
 	chosen := results.SettingsOf(job.Stages)
 	for name, value := range map[string]*int{"training.batch_size": &out.BatchSize, "training.gradient_accumulation": &out.GradientAccum} {
@@ -310,7 +305,11 @@ func (s *Server) diagnoseErrors(ctx context.Context, in *diagnoseIn) (*one[api.A
 		var lines []assistant.Line
 		for _, e := range last {
 			if e.Type == api.EventLog {
-				lines = append(lines, assistant.Line{Event: e.Seq, Code: e.ErrorCode, Text: e.Message})
+				var f struct {
+					Patch json.RawMessage `json:"config_patch"`
+				}
+				_ = json.Unmarshal(e.Fields, &f)
+				lines = append(lines, assistant.Line{Event: e.Seq, Code: e.ErrorCode, Text: e.Message, Patch: f.Patch})
 			}
 		}
 		findings = append(findings, assistant.Diagnose(lines, st.Error, settingsOf(job))...)

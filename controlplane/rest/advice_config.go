@@ -100,7 +100,10 @@ func (s *Server) earlier(ctx context.Context, dataset string) ([]assistant.Earli
 			e.Diverged = e.Diverged || st.Error != nil && (st.Error.Code == contract.CodeDiverged || st.Error.Code == contract.CodeLossExploding)
 		}
 		if t, ok := results.TrainingOf(j.Stages); ok && t["steps"] > 0 {
-			e.BestEpoch = t["best_step"] / t["steps"] * t["epochs"]
+			// A run that was still at its best when max_steps ended it says nothing against more epochs.
+			if best := t["best_step"] / t["steps"] * t["epochs"]; set.MaxSteps == 0 || best < t["epochs"]-0.5 {
+				e.BestEpoch = best
+			}
 		}
 		if r, ok := results.EvaluationOf(j.Stages); ok {
 			if scores := r.Scores(); len(scores) > 0 {
@@ -201,9 +204,7 @@ func suggestion(list []assistant.Candidate, plans map[string]planning.Trial, fin
 	out.Epochs, out.Rank = c.Training.Epochs, c.Training.Rank
 	patch, _ := mergedPatches(nil, findings)
 	for _, f := range findings {
-		name, rest, _ := strings.Cut(f.Message, " is ")
-		value, reason, _ := strings.Cut(rest, ": ")
-		out.Settings = append(out.Settings, api.PlanSetting{Field: name, Value: value, Reason: reason})
+		out.Settings = append(out.Settings, *f.Setting)
 	}
 	for _, m := range list {
 		out.Choices = append(out.Choices, m.ModelChoice)
@@ -240,7 +241,7 @@ func suggestion(list []assistant.Candidate, plans map[string]planning.Trial, fin
 	first := api.AdviceFinding{Rule: "model_choice", Message: message, Fix: "it is " + best.Note, Confidence: 0.75, ConfigPatch: patch}
 	out.Findings = append([]api.AdviceFinding{first}, findings...)
 	for _, m := range list[1:] {
-		if !m.InMesh && m.Misfit == "" && m.Parameters > best.Parameters && strings.HasPrefix(m.Note, "usually better, in") {
+		if !m.InMesh && m.Better && m.Parameters > best.Parameters {
 			out.Findings = append(out.Findings, api.AdviceFinding{Rule: "better_model", Message: fmt.Sprintf("%s is %s", m.Model, m.Note), Fix: "run " + m.Pull + " to add it to the mesh", Confidence: 0.7})
 			break
 		}

@@ -17,16 +17,10 @@ const (
 
 // Settings are those of a training that an advice can change. 0 means unknown.
 type Settings struct {
-	BatchSize, GradientAccum, MaxLength, Epochs, Rank int
-	LearningRate                                      float64
-	OwnRate                                           bool // the user has set the learning rate
+	BatchSize, GradientAccum, MaxLength, Epochs, MaxSteps int
+	LearningRate                                          float64
+	OwnRate                                               bool // the user has set the learning rate
 }
-
-// ownCode matches the beginning of our own errors, as they appear in logs.
-var ownCode = regexp.MustCompile(`^([A-Z][A-Z0-9]+(?:_[A-Z0-9]+)+|DIVERGED|CRASHED|TIMEOUT|VANISHED|CANCELLED|INTERRUPTED|DISCONNECTED|PANIC|TRUNCATED): (.+)`)
-
-// endCode matches the line with which the log of a job reports the error of a stage.
-var endCode = regexp.MustCompile(`^failed: (.+) \(([A-Z][A-Z_]+)\)$`)
 
 // found is a cause with the first lines that show it.
 type found struct {
@@ -63,16 +57,8 @@ func (f found) ends() bool { return f.weight() > exhausted }
 // the stage. The most likely cause comes first.
 func Diagnose(lines []Line, e *api.StageError, s Settings) []api.AdviceFinding {
 	lines = slices.Clone(lines[max(0, len(lines)-lastLines):])
-	if e != nil { // the message often ends with the last lines of the program
-		message := e.Message
-		if e.Code == "CRASHED" { // the agent's own words come first
-			_, message, _ = strings.Cut(message, lastWords)
-		}
-		for text := range strings.SplitSeq(message, "\n") {
-			for part := range strings.SplitSeq(text, " | ") {
-				lines = append(lines, Line{Text: part})
-			}
-		}
+	if e != nil {
+		lines = append(lines, foreignLines(e)...)
 	}
 	thrown := read(lines)
 	var all []found
@@ -134,7 +120,7 @@ func Diagnose(lines []Line, e *api.StageError, s Settings) []api.AdviceFinding {
 	own := ownFinding(lines, e, s)
 	known := len(out) > 0 && all[0].rank > waiting && all[0].kind != warning
 	if known && own.Rule == out[0].Rule { // both say the same
-		own.Evidence, out = out[0].Evidence, out[1:]
+		own.Fix, own.Evidence, out = cmp.Or(own.Fix, out[0].Fix), out[0].Evidence, out[1:]
 		known = false
 	}
 	switch {
@@ -151,7 +137,7 @@ func Diagnose(lines []Line, e *api.StageError, s Settings) []api.AdviceFinding {
 func (m cause) find(lines []Line, s Settings) (found, bool) {
 	out := found{last: -1, rank: m.rank, kind: code}
 	for i, l := range lines {
-		if l.kind > out.kind || l.kind == code {
+		if l.kind > out.kind || l.kind == code || explained(l.Code) {
 			continue
 		}
 		for _, e := range m.lines {

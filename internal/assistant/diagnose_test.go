@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/internal/assistant"
 )
 
@@ -63,10 +64,42 @@ func TestAnUnknownFailureIsQuoted(t *testing.T) {
 
 // What the agent says of a crash is no line of the program.
 func TestACrashIsReportedOnce(t *testing.T) {
-	e := &api.StageError{Class: "crashed", Code: "CRASHED", Message: "the stage ended with exit code 3 and wrote no result; its last lines were:\nhello"}
-	list := assistant.Diagnose(assistant.Lines("hello"), e, assistant.Settings{})
-	if len(list) != 1 || list[0].Rule != "crashed" {
+	const ours, older = "it failed with exit code 3", "the stage ended with exit code 3 and wrote no result; its last lines were:\nhello"
+	for message, want := range map[string]string{ours + contract.LastLines("hello"): ours, older: older} {
+		e := &api.StageError{Class: "crashed", Code: "CRASHED", Message: message}
+		list := assistant.Diagnose(assistant.Lines("hello"), e, assistant.Settings{})
+		if len(list) != 1 || list[0].Rule != "crashed" || list[0].Message != want {
+			t.Errorf("%+v", list)
+		}
+	}
+}
+
+func TestTheWordsOfOurOwnErrorsAreNoCause(t *testing.T) {
+	e := &api.StageError{Class: "config", Code: contract.CodeDiverged, Message: "the loss is NaN"}
+	list := assistant.Diagnose([]assistant.Line{{Event: 7, Code: e.Code, Text: e.Message}}, e, assistant.Settings{})
+	if len(list) != 1 || list[0].Rule != "diverged" || len(list[0].Evidence.Events) != 1 {
 		t.Errorf("%+v", list)
+	}
+}
+
+func TestSettingsComeFromTheEventAndNotFromTheHint(t *testing.T) {
+	const smaller = `{"training":{"batch_size":4}}`
+	e := &api.StageError{Class: "resources", Code: "DOES_NOT_FIT", Message: "too large", Hint: "set training.rank=4"}
+	for patch, want := range map[string]string{smaller: smaller, "": "", `{"no_such_setting":1}`: ""} {
+		list := assistant.Diagnose([]assistant.Line{{Event: 7, Code: e.Code, Patch: []byte(patch)}}, e, assistant.Settings{})
+		if len(list) != 1 || string(list[0].ConfigPatch) != want || list[0].Fix != e.Hint {
+			t.Errorf("%s: %+v", patch, list)
+		}
+	}
+}
+
+// The words of the STATE lines must not matter.
+func TestAnEarlierAttemptIsNoCause(t *testing.T) {
+	rule, message, _, _ := first(t, `22:30:01  INFO    own   CUDA out of memory
+22:30:02  STATE   own   starts anew
+22:30:03  INFO    own   ModuleNotFoundError: No module named 'trl'`)
+	if rule != "missing_module" {
+		t.Errorf("%s: %s", rule, message)
 	}
 }
 

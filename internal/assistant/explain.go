@@ -266,7 +266,9 @@ func (r Run) fit(train, eval curve, outcome string) api.AdviceFinding {
 			Message: fmt.Sprintf("the training ended too early (underfitting): the loss fell from %.3f to %.3f and was still falling", c.first(), c.end),
 			Fix:     "train for more epochs"}
 		settings := map[string]any{"training.epochs": 2 * max(r.Settings.Epochs, 1)}
-		if r.Settings.OwnRate {
+		if limit := r.Settings.MaxSteps; limit > 0 && r.lastStep() >= int64(limit) { // more epochs would change nothing
+			settings, f.Fix = map[string]any{"training.max_steps": nil}, "raise or remove training.max_steps, which ended it"
+		} else if r.Settings.OwnRate {
 			settings = map[string]any{"training.learning_rate": nil}
 			f.Fix = "use the automatic learning rate, or train for more epochs"
 		}
@@ -287,6 +289,13 @@ func (r Run) fit(train, eval curve, outcome string) api.AdviceFinding {
 		}
 	}
 	return f
+}
+
+func (r Run) lastStep() (step int64) {
+	for _, p := range slices.Concat(r.Loss, r.EvalLoss) {
+		step = max(step, p.Step)
+	}
+	return step
 }
 
 // noisy recognizes labels that contradict each other. The curve alone cannot tell them from a hard task:

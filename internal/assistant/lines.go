@@ -1,6 +1,7 @@
 package assistant
 
 import (
+	"encoding/json"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,10 +13,12 @@ type Line struct {
 	Event  uint64 // number of the job's event; 0 if the line was given
 	Code   string // error code of the event
 	Text   string
+	Patch  json.RawMessage // settings that the event proposes
 
 	said    string // Text without what comes before it in many logs
 	lower   string // said in lower case
-	ofJob   bool   // in the log of a job, where we name our own errors
+	level   string // in the log of a job: STATE, ERROR, ...; "" in other logs
+	message string // said without the error code
 	process string // worker that printed it, such as [rank2]
 	kind    kind
 }
@@ -33,7 +36,7 @@ const (
 
 // before matches what logs put in front of what a program has printed: the time, the level, the number of
 // a process, in the log of a job the stage, and the frame around a group of exceptions.
-var before = regexp.MustCompile(`^(?:\[?(?:\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z|[+-]\d\d:?\d\d)?\]?\s+)?((?:STATE|METRIC|DEBUG|INFO|WARN|ERROR)\s{2,}\S+\s+)?(?:std(?:err|out)(?::| [FP])\s*)?(?:(\[(?:rank|default)\d+\]|\[\d+,\d+\]<std\w+>|\d{1,4}):\s?)?(?:\s+\| )?`)
+var before = regexp.MustCompile(`^(?:\[?(?:\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z|[+-]\d\d:?\d\d)?\]?\s+)?(?:(STATE|METRIC|DEBUG|INFO|WARN|ERROR)\s{2,}\S+\s+)?(?:std(?:err|out)(?::| [FP])\s*)?(?:(\[(?:rank|default)\d+\]|\[\d+,\d+\]<std\w+>|\d{1,4}):\s?)?(?:\s+\| )?`)
 
 // colors matches the codes with which programs color what they print.
 var colors = regexp.MustCompile(`\x1b\[[\d;]*[A-Za-z]`)
@@ -46,7 +49,7 @@ var (
 	// lost matches what workers say when another one has gone.
 	lost = regexp.MustCompile(`(?i)(?:store->get|c10d|gloo|TCPStore|sendBytes|recvValue).*(?:reset by peer|closed by peer|broken pipe|connection closed)`)
 	// works matches what only a program prints that still runs.
-	works = regexp.MustCompile(`\blevel=(?:info|INFO)\b|^\{'(?:loss|eval_loss|train_loss)'|\b(?:loss|lr)\b[=: ]+\d|^\[?INFO\b|\[INFO\]|^(?:Epoch|Step|step)\b|^\*+ Running|^Saving model checkpoint|^Loading checkpoint shards|^Generating \w+ split|^has succeeded|^is placed on`)
+	works = regexp.MustCompile(`\blevel=(?:info|INFO)\b|^\{'(?:loss|eval_loss|train_loss)'|\b(?:loss|lr)\b[=: ]+\d|^\[?INFO\b|\[INFO\]|^(?:Epoch|Step|step)\b|^\*+ Running|^Saving model checkpoint|^Loading checkpoint shards|^Generating \w+ split`)
 )
 
 // Lines splits a log into lines.
@@ -68,12 +71,15 @@ func read(lines []Line) []raised {
 			l.Text = l.Text[i+1:] // a progress bar writes over itself
 		}
 		at := before.FindStringSubmatchIndex(l.Text)
-		l.ofJob = at[2] >= 0
+		if at[2] >= 0 {
+			l.level = l.Text[at[2]:at[3]]
+		}
 		if at[4] >= 0 {
 			l.process = l.Text[at[4]:at[5]]
 		}
 		l.said = l.Text[at[1]:]
 		l.lower = strings.ToLower(l.said)
+		l.findCode()
 		switch {
 		case lost.MatchString(l.said):
 			l.kind = echo
@@ -95,7 +101,7 @@ func read(lines []Line) []raised {
 			}
 		}
 	}
-	runs := map[string]bool{}
+	runs, goesOn := map[string]bool{}, false
 	for i := len(lines) - 1; i >= 0; i-- {
 		l := &lines[i]
 		if l.kind == plain && runs[l.process] {
@@ -104,6 +110,11 @@ func read(lines []Line) []raised {
 		if works.MatchString(l.said) && !strings.Contains(l.said, "NCCL INFO") && !strings.HasPrefix(l.said, "wandb:") {
 			runs[l.process] = true
 		}
+		// A stage that prints after a change of state is another stage, or another attempt.
+		if l.level == "STATE" && goesOn {
+			runs[""] = true
+		}
+		goesOn = goesOn || l.level != "" && l.level != "STATE"
 	}
 	return all
 }

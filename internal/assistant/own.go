@@ -3,7 +3,6 @@ package assistant
 import (
 	"cmp"
 	_ "embed"
-	"encoding/json"
 	"regexp"
 	"slices"
 	"strings"
@@ -48,34 +47,69 @@ func known(code string, s Settings) (fix string, settings map[string]any) {
 	return plan.Remedy(code, s.LearningRate)
 }
 
-// lastWords separates what the agent says of a crash from the last lines of the program.
-const lastWords = "; its last lines were:"
+// explained reports whether an error code says all that there is to say, so that its message is not searched for causes.
+func explained(code string) bool {
+	remedy, _ := plan.Remedy(code, 0)
+	return remedy != "" || slices.Contains(codes.Get("warnings"), code)
+}
+
+// The log of a job, as the CLI prints it, has the error code before a message, or after a change of state.
+var (
+	codeBefore = regexp.MustCompile(`^([A-Z][A-Z0-9]+(?:_[A-Z0-9]+)+|DIVERGED|CRASHED|TIMEOUT|VANISHED|CANCELLED|INTERRUPTED|DISCONNECTED|PANIC|TRUNCATED): (.+)`)
+	codeAfter  = regexp.MustCompile(`^(?:[^:]*: )?(.+) \(([A-Z][A-Z_]+)\)$`)
+)
+
+// findCode gives a line that was pasted from the log of a job the error code that its event had.
+func (l *Line) findCode() {
+	l.message = l.Text
+	if l.Code != "" || l.level == "" {
+		return
+	}
+	if m := codeBefore.FindStringSubmatch(l.said); m != nil {
+		l.Code, l.message = m[1], m[2]
+	} else if m := codeAfter.FindStringSubmatch(l.said); m != nil && l.level == "STATE" {
+		l.Code, l.message = m[2], m[1]
+	}
+}
+
+// foreignLines returns the lines of an error's message that may come from another program. The first line is ours, but it
+// often ends with an error of the operating system or a library, unless it is about a crash or a mistake of the user.
+func foreignLines(e *api.StageError) []Line {
+	var out []Line
+	for text := range strings.SplitSeq(e.Message, "\n") {
+		out = append(out, Line{Text: text})
+	}
+	if e.Code == "CRASHED" || explained(e.Code) || !contract.Class(e.Class).Retryable() {
+		return out[1:]
+	}
+	return out
+}
+
+// summary returns the first line of an error's message, or all of it if that line only introduces the others.
+func summary(message string) string {
+	if first, _, more := strings.Cut(message, "\n"); more && !strings.HasSuffix(first, ":") {
+		return strings.TrimSuffix(first, ";")
+	}
+	return message
+}
 
 // ownFinding explains one of our own errors: that of the stage, or the last one in the log.
 func ownFinding(lines []Line, e *api.StageError, s Settings) api.AdviceFinding {
 	if e == nil {
-		e = &api.StageError{}
 		for _, l := range slices.Backward(lines) {
-			code, message := l.Code, l.Text
-			if m := ownCode.FindStringSubmatch(l.said); code == "" && l.ofJob && m != nil {
-				code, message = m[1], m[2]
-			} else if m := endCode.FindStringSubmatch(l.said); code == "" && m != nil {
-				code, message = m[2], m[1]
+			over := l.level == "STATE" && l.kind == survived || l.level != "ERROR" && slices.Contains(codes.Get("warnings"), l.Code)
+			if l.Code != "" && !over {
+				e = &api.StageError{Code: l.Code, Message: l.message}
+				break
 			}
-			if code == "" || slices.Contains(codes.Get("warnings"), code) && !strings.Contains(l.Text, "ERROR") {
-				continue
-			}
-			e.Code, e.Message = code, message
-			break
 		}
 	}
-	if e.Code == "" {
+	if e == nil || e.Code == "" {
 		return api.AdviceFinding{}
 	}
-	message, _, _ := strings.Cut(e.Message, lastWords)
-	message, _, _ = strings.Cut(message, "; last output:")
 	better, change := known(e.Code, s)
-	f := api.AdviceFinding{Rule: strings.ToLower(e.Code), Message: message, Fix: cmp.Or(better, e.Hint, byClass[contract.Class(e.Class)]), Confidence: 0.95, Evidence: columnEvidence(e.Column)}
+	f := api.AdviceFinding{Rule: strings.ToLower(e.Code), Message: summary(e.Message), Confidence: 0.95, Evidence: columnEvidence(e.Column),
+		Fix: cmp.Or(better, e.Hint, byClass[contract.Class(e.Class)]), ConfigPatch: contract.Patch(change)}
 	if vague(e.Code) {
 		f.Confidence = 0.5
 	}
@@ -83,40 +117,14 @@ func ownFinding(lines []Line, e *api.StageError, s Settings) api.AdviceFinding {
 		f.Evidence.Rows = []int64{e.Row}
 	}
 	for _, l := range lines {
-		if l.Code == e.Code || l.Number > 0 && strings.Contains(l.Text, e.Code) {
-			cite(&f.Evidence, l)
-		}
-	}
-	settings := settingsIn(e.Hint)
-	if change != nil {
-		settings = change
-	}
-	f.ConfigPatch = contract.Patch(settings)
-	return f
-}
-
-// assignment matches a setting with a value in a hint: "set training.batch_size=4 (3.1 GiB)".
-var assignment = regexp.MustCompile(`([a-z][a-z_]*(?:\.[a-z_]+)?)=([A-Za-z0-9._-]*[A-Za-z0-9])`)
-
-// settingsIn returns the first change of settings that a hint proposes. Several settings that belong
-// together are joined by "and".
-func settingsIn(hint string) map[string]any {
-	hint, _, _ = strings.Cut(hint, "; or ")
-	out := map[string]any{}
-	for _, m := range assignment.FindAllStringSubmatch(hint, -1) {
-		i := slices.IndexFunc(fields, func(f contract.Field) bool { return f.Path == m[1] })
-		if i < 0 {
+		if l.Code != e.Code {
 			continue
 		}
-		var value any = m[2]
-		if t := fields[i].Type; t != "string" {
-			if json.Unmarshal([]byte(m[2]), &value) != nil {
-				continue
-			}
+		cite(&f.Evidence, l)
+		// A stage can write anything into its events.
+		if _, err := contract.ParseConfig(l.Patch, true); change == nil && len(l.Patch) > 0 && err == nil {
+			f.ConfigPatch = l.Patch
 		}
-		out[m[1]] = value
 	}
-	return out
+	return f
 }
-
-var fields = contract.Fields()

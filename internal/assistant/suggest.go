@@ -71,6 +71,7 @@ func Suggest(d Data, earlier []Earlier, fixed contract.Config) []api.AdviceFindi
 			return
 		}
 		out = append(out, api.AdviceFinding{Rule: c.rule, Message: fmt.Sprintf("%s is %v: %s", c.setting, c.value, c.reason), Confidence: 0.8,
+			Setting:  &api.PlanSetting{Field: c.setting, Value: fmt.Sprint(c.value), Reason: c.reason},
 			Evidence: api.AdviceEvidence{Jobs: c.jobs}, ConfigPatch: contract.Patch(map[string]any{c.setting: c.value})})
 	}
 	for _, e := range earlier { // the newest first
@@ -88,6 +89,9 @@ func Suggest(d Data, earlier []Earlier, fixed contract.Config) []api.AdviceFindi
 		}
 	}
 	add(last)
+	if rank == defaultRank && rule != "unknown_size" {
+		rule = "usual_data"
+	}
 	add(choice{rule, "training.rank", whyRank, rank, nil})
 	if epochs > contract.DefaultEpochs && !given(fixed, "training.epochs") {
 		add(choice{"early_stopping", "training.early_stopping_patience", "the training then ends when the validation loss has not improved for three epochs", 3, nil})
@@ -183,7 +187,7 @@ func Choose(d Data, list []Candidate, limit float64, chosen string) []Candidate 
 		default:
 			c.Note = "usually better, but slower"
 			if c.Seconds > 0 {
-				c.Note = "usually better, in about " + Duration(c.Seconds)
+				c.Note, c.Better = "usually better, in about "+Duration(c.Seconds), true
 			}
 		}
 	}
