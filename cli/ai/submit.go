@@ -42,16 +42,20 @@ func ShortAdvice(c *app.Call, spec api.JobSpec, src *disk.Source) {
 		r.DatasetID, r.Data = "", c.Submitted
 	}
 	advice, err := mesh.SuggestConfig(c.Ctx, r)
-	if err != nil || len(advice.Settings) == 0 {
+	if err != nil {
 		return
 	}
 	var parts []string
-	for _, s := range advice.Settings {
-		if s.Field == "training.epochs" || s.Field == "training.rank" || s.Field == "training.learning_rate" && strings.Contains(s.Reason, "job_") {
-			parts = append(parts, s.Field+"="+s.Value)
+	reason := ""
+	for _, f := range advice.Findings {
+		if f.Setting == nil || f.Rule == "early_stopping" {
+			continue
+		}
+		if parts = append(parts, f.Setting.Field+"="+f.Setting.Value); len(parts) == 1 && f.Rule != "usual_data" && f.Rule != "unknown_size" {
+			reason = f.Setting.Reason
 		}
 	}
-	if reason := advice.Settings[0].Reason; len(parts) > 0 && !strings.HasPrefix(reason, "the default") {
+	if reason != "" {
 		c.Remark("Advice: ", fmt.Sprintf("%s would fit better: %s. Use it with --suggested.", strings.Join(parts, ", "), reason))
 	}
 }

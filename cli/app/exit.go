@@ -20,6 +20,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/cli/format"
+	"github.com/tunemesh/tunemesh/cli/settings"
 	"github.com/tunemesh/tunemesh/cli/table"
 )
 
@@ -66,13 +67,15 @@ func Invalid(hint, format string, args ...any) error {
 	return &Error{Code: ExitUsage, Title: fmt.Sprintf(format, args...), Hint: hint}
 }
 
-// InvalidAt returns an error about several mistakes in the user's input. Each begins with its place,
-// such as FILE:LINE and a colon.
+// InvalidAt returns an error about several mistakes in the user's settings.
 func InvalidAt(title string, mistakes []error) error {
 	f := &Error{Code: ExitUsage, Title: title}
 	for _, m := range mistakes {
-		place, problem, _ := strings.Cut(m.Error(), ": ")
-		f.Fields = append(f.Fields, api.FieldError{Field: place, Message: problem})
+		field := api.FieldError{Message: m.Error()}
+		if at, ok := m.(settings.Mistake); ok {
+			field = api.FieldError{Field: at.Place, Message: at.Err.Error()}
+		}
+		f.Fields = append(f.Fields, field)
 	}
 	return f
 }

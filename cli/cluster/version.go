@@ -58,11 +58,11 @@ or "error"}]}.`,
 			f.Add("Client", versionText(v.Client))
 			f.Add("Server", remark)
 			for _, s := range v.Servers {
-				text := strings.TrimSuffix(s.Error, " at "+s.URL)
+				text := s.Error
 				if s.Version != nil {
 					text = versionText(*s.Version)
 				}
-				if len(v.Servers) > 1 {
+				if len(v.Servers) > 1 && !strings.Contains(text, s.URL) {
 					text = s.URL + ": " + text
 				}
 				f.Add("Server", text)

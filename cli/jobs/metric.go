@@ -38,11 +38,8 @@ func metricText(name string, value float64) string {
 	if t := metricTitles[name]; t != "" {
 		title = t
 	}
-	for _, unit := range []string{" per second", " per sec"} {
-		if rest, ok := strings.CutSuffix(title, unit); ok {
-			title = strings.Replace(rest, "mb", "MB", 1) + "/s"
-			break
-		}
+	if what, _, rate := strings.Cut(name, "_per_sec"); rate {
+		title = strings.NewReplacer("_", " ", "mb", "MB").Replace(what) + "/s"
 	}
 	if metric.Percent || name == "same_top" {
 		return about + title + " " + human.Percent(value)

@@ -93,13 +93,14 @@ func (r reader) section(s Service, n *yaml.Node, top bool) (map[string]entry, er
 	var mistakes []error
 	for i := 0; i < len(n.Content); i += 2 {
 		k, v := n.Content[i], n.Content[i+1]
+		place := fmt.Sprintf("%s:%d", r.path, k.Line)
 		section := top && slices.ContainsFunc(r.all, func(s Service) bool { return s.Name == k.Value })
 		if !section && !slices.Contains(known, k.Value) {
-			mistakes = append(mistakes, fmt.Errorf("%s:%d: %s", r.path, k.Line, r.unknown(s, k.Value, top)))
+			mistakes = append(mistakes, Mistake{place, errors.New(r.unknown(s, k.Value, top))})
 			continue
 		}
 		if first, twice := out[k.Value]; twice {
-			mistakes = append(mistakes, fmt.Errorf("%s:%d: %s is already set in line %d", r.path, k.Line, k.Value, first.line))
+			mistakes = append(mistakes, Mistake{place, fmt.Errorf("%s is already set in line %d", k.Value, first.line)})
 			continue
 		}
 		if v.Kind == yaml.AliasNode {

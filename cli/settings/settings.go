@@ -141,7 +141,7 @@ func (s Service) Apply(all []Service, from Sources) (Applied, error) {
 			err = set(s.Flags, f, entry.node)
 		}
 		if err != nil {
-			mistakes = append(mistakes, fmt.Errorf("%s: %s: %w", now.Where, now.Name, err))
+			mistakes = append(mistakes, Mistake{now.Where, fmt.Errorf("%s: %w", now.Name, err)})
 			continue
 		}
 		value := text(f)
@@ -160,6 +160,14 @@ func (s Service) Apply(all []Service, from Sources) (Applied, error) {
 	out.Warnings = append(out.Warnings, misspelt(from, all)...)
 	return out, errors.Join(mistakes...)
 }
+
+// Mistake is a wrong setting. Several are joined with errors.Join.
+type Mistake struct {
+	Place string // the flag, the variable, or FILE:LINE
+	Err   error
+}
+
+func (m Mistake) Error() string { return m.Place + ": " + m.Err.Error() }
 
 // saysDefault matches the end of the description of a flag whose default is found out at the start.
 var saysDefault = regexp.MustCompile(`\(default:? (.*)\)$`)

@@ -86,7 +86,7 @@ func text(e api.Event, fields bool) string {
 	if e.Checkpoint != "" && !strings.Contains(e.Message, e.Checkpoint) {
 		add("checkpoint %s", e.Checkpoint)
 	}
-	if f := fieldText(e.Fields); fields && f != "" {
+	if f := fieldText(e); fields && f != "" {
 		parts = append(parts, f)
 	}
 	return strings.TrimSpace(strings.Join(slices.DeleteFunc(parts, func(p string) bool { return p == "" }), " "))
@@ -153,10 +153,13 @@ func Measured(e api.Event) string {
 }
 
 // fieldText formats an event's fields as key=value, sorted by key.
-func fieldText(raw json.RawMessage) string {
+func fieldText(e api.Event) string {
 	var fields map[string]json.RawMessage
-	if len(raw) == 0 || json.Unmarshal(raw, &fields) != nil {
+	if json.Unmarshal(e.Fields, &fields) != nil {
 		return ""
+	}
+	if fields["field"] != nil && fields["value"] != nil { // the message about a chosen setting gives the reason already
+		delete(fields, "reason")
 	}
 	var parts []string
 	for _, key := range slices.Sorted(maps.Keys(fields)) {

@@ -2123,6 +2123,8 @@ export interface components {
              * @example overfitting
              */
             rule: string;
+            /** @description the one setting that the finding suggests, with its reason */
+            setting?: components["schemas"]["PlanSetting"];
         };
         AnswerPiece: {
             /** @description the answer has ended */
@@ -3784,6 +3786,8 @@ export interface components {
             workspace?: string;
         };
         ModelChoice: {
+            /** @description it usually gives better results than the suggested model, and is trained in time too */
+            better?: boolean;
             /** Format: int64 */
             memory_bytes?: number;
             /** @example smollm2 */

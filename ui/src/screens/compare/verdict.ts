@@ -29,17 +29,16 @@ export function verdict(of: JobComparison, names: Map<string, string>): { text: 
   }
   const title = metricTitle(metric.metric);
   const others = scores.slice(1);
-  const test = of.same_test ? `All were measured on the same ${plural(first.test_samples ?? 0, "test sample")}.` : "They were measured on different test samples, which alone can change a score.";
+  const test = of.same_test ? `${others.length === 1 ? "Both" : "All"} were measured on the same ${plural(first.test_samples ?? 0, "test sample")}.` : "They were measured on different test samples, which alone can change a score.";
   if (others.length === 1) {
     const s = others[0]!;
     const how = judgment(metric, s);
-    const both = test.replace("All were", "Both were");
     const scored = `${title}: ${s.text} against ${scores[0]!.text}.`;
     if (how === "may be chance") {
       const range = s.difference_ci95 ? ` The true difference may be anywhere from ${interval(metric.metric, [s.difference_ci95[0]!, s.difference_ci95[1]!])}${points(metric.metric)}.` : "";
-      return { text: s.difference === 0 ? "Both jobs score the same" : "The difference may be chance", why: `${scored} ${both}${range}` };
+      return { text: s.difference === 0 ? "Both jobs score the same" : "The difference may be chance", why: `${scored} ${test}${range}` };
     }
-    return { text: `${name(s.job_id)} is ${how} than ${name(first.job_id)}${of.same_test ? "" : ", but on other test samples"}`, why: `${scored} ${both}` };
+    return { text: `${name(s.job_id)} is ${how} than ${name(first.job_id)}${of.same_test ? "" : ", but on other test samples"}`, why: `${scored} ${test}` };
   }
   const better = others.filter((s) => judgment(metric, s) === "better");
   const worse = others.filter((s) => judgment(metric, s) === "worse").length;

@@ -7,9 +7,8 @@ export interface Chosen {
   why: string;
 }
 
-/** Reads the line of the log that says so: "training.batch_size is 8: 8 samples need 128 MiB". */
+/** Reads the event that says so. Those of older versions have the reason only in their message, which is then shown whole. */
 export function chosen({ fields, message }: Event): Chosen | undefined {
-  const { field, value } = (fields ?? {}) as Partial<Chosen>;
-  const start = `${field} is ${value}: `;
-  return field && value !== undefined && message?.startsWith(start) ? { field, value, why: message.slice(start.length) } : undefined;
+  const { field, value, reason } = (fields ?? {}) as { field?: string; value?: unknown; reason?: string };
+  return field && value !== undefined ? { field, value, why: reason ?? message ?? "" } : undefined;
 }

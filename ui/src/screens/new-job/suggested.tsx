@@ -8,7 +8,7 @@ export function Suggested({ dataset, data, task, take }: { dataset: string; data
   const { data: advice } = useQuery(suggestion(dataset, data, task));
   if (!advice?.config_patch || !advice.findings.length) return null;
   const settings = [...flat(advice.config_patch)].map(([path, value]): [string, string] => [path, String(value)]);
-  const better = advice.choices.find((m) => m.pull && m.note.startsWith("usually better, in"));
+  const better = advice.choices.find((m) => m.pull && m.better);
   return (
     <section className="section">
       <h2>Suggested settings</h2>
@@ -16,7 +16,7 @@ export function Suggested({ dataset, data, task, take }: { dataset: string; data
       <ul className="after stack second">
         {advice.findings.slice(1, 4).map((f) => (
           <li key={f.message}>
-            {plainly(f.message)}.
+            {plainly(f)}.
           </li>
         ))}
       </ul>
@@ -34,5 +34,7 @@ export function Suggested({ dataset, data, task, take }: { dataset: string; data
   );
 }
 
-/** "training.epochs is 4: a usual amount of data" becomes "Epochs 4: a usual amount of data". */
-const plainly = (message: string) => sentence(message.replace(/^[a-z_]+\.([a-z_]+) is (?=[^:]+: )/, (_, name: string) => words(name) + " "));
+/** A finding about one setting reads "Epochs 4: a usual amount of data". */
+function plainly({ setting: s, message }: { setting?: { field: string; value: string; reason: string }; message: string }): string {
+  return sentence(s ? `${words(s.field.split(".").at(-1)!)} ${s.value}: ${s.reason}` : message);
+}
