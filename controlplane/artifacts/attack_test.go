@@ -54,7 +54,7 @@ func TestAnUploadIDCannotNameAnotherFolder(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, id := range []string{"../../../blobs", "../../../../datasets/raw", m.UploadID + "/../../../../blobs", `..\..\..\blobs`, "..", ".", "/"} {
-		if _, err := s.PresignPart(ctx, api.BucketModels, key, id, api.UploadPart{Number: 1, SHA256: sum}); !errors.Is(err, artifacts.ErrNoUpload) {
+		if _, err := s.PresignPart(ctx, api.BucketModels, key, id, api.UploadPart{Number: 1, SHA256: sum}, artifacts.AnySize); !errors.Is(err, artifacts.ErrNoUpload) {
 			t.Errorf("a link for a part of upload %q: got %v, want ErrNoUpload", id, err)
 		}
 		if err := s.CompleteMultipart(ctx, api.BucketModels, key, id, 4, sum); !errors.Is(err, artifacts.ErrNoUpload) {
@@ -128,10 +128,10 @@ func TestAnUploadLinkCannotReadOrWriteOtherObjects(t *testing.T) {
 	}
 	for _, data := range [][]byte{nil, archive.Bytes()} {
 		mine := api.Artifact{Bucket: bucket, Key: fmt.Sprint("mine", len(data)), Size: int64(len(data)), SHA256: sumOf(data)}
-		file, fileErr := s.PresignSealedPut(ctx, bucket, mine.Key, mine.SHA256)
+		file, fileErr := s.PresignSealedPut(ctx, bucket, mine.Key, mine.SHA256, artifacts.AnySize)
 		upload, uploadErr := s.BeginMultipart(ctx, bucket, "parts", "", 1, mine.SHA256)
-		part, partErr := s.PresignPart(ctx, bucket, "parts", upload.UploadID, api.UploadPart{Number: 1, SHA256: mine.SHA256})
-		probe, probeErr := s.Probe(ctx, "mine", time.Now())
+		part, partErr := s.PresignPart(ctx, bucket, "parts", upload.UploadID, api.UploadPart{Number: 1, SHA256: mine.SHA256}, artifacts.AnySize)
+		probe, probeErr := s.Probe(ctx, "mine", time.Now(), artifacts.AnySize)
 		if err := errors.Join(fileErr, uploadErr, partErr, probeErr); err != nil {
 			t.Fatal(err)
 		}
@@ -204,7 +204,7 @@ func TestTheEmbeddedStoreRefusesAnyChangeToASignedLink(t *testing.T) {
 	const key = "job/1/file"
 	plantSecret(t, s, api.BucketDatasets, key) // the same key in another bucket
 	plantSecret(t, s, api.BucketArtifacts, "job/1/other")
-	probe, err := s.Probe(ctx, "mine", time.Now()) // its links are not sealed with a hash
+	probe, err := s.Probe(ctx, "mine", time.Now(), artifacts.AnySize) // its links are not sealed with a hash
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -257,7 +257,7 @@ func TestTheEmbeddedStoreRefusesAnyChangeToASignedLink(t *testing.T) {
 func TestALinkCannotStoreAWebPageInTheEmbeddedStore(t *testing.T) {
 	s, e := s3test.Shared(t)
 	page := []byte("<script>alert(1)</script>")
-	put, err := s.PresignSealedPut(t.Context(), api.BucketArtifacts, "job/1/page", sumOf(page))
+	put, err := s.PresignSealedPut(t.Context(), api.BucketArtifacts, "job/1/page", sumOf(page), artifacts.AnySize)
 	if err != nil {
 		t.Fatal(err)
 	}

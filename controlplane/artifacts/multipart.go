@@ -13,6 +13,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/transfer"
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 // ErrNoUpload is returned when a multipart upload does not exist or no longer exists.
@@ -80,17 +81,17 @@ func (s *Store) stored(ctx context.Context, bucket, key string, size int64, sum 
 	return info.Size == size && info.UserMetadata[metaSHA256] == sum, nil
 }
 
-// PresignPart returns a URL that accepts only the part with this SHA-256.
-func (s *Store) PresignPart(ctx context.Context, bucket, key, id string, part api.UploadPart) (string, error) {
+// PresignPart returns a URL that accepts only the part with this SHA-256. For size, see AnySize.
+func (s *Store) PresignPart(ctx context.Context, bucket, key, id string, part api.UploadPart, size int64) (string, error) {
 	if err := checkUploadID(id); err != nil {
 		return "", err
 	}
-	return s.sealPart(ctx, s.signer, bucket, key, id, part)
+	return s.sealPart(ctx, s.signer, bucket, key, id, part, size)
 }
 
-func (s *Store) sealPart(ctx context.Context, signer *minio.Client, bucket, key, id string, part api.UploadPart) (string, error) {
+func (s *Store) sealPart(ctx context.Context, signer *minio.Client, bucket, key, id string, part api.UploadPart, size int64) (string, error) {
 	query := url.Values{"partNumber": {strconv.Itoa(part.Number)}, "uploadId": {id}}
-	return presignUpload(ctx, signer, bucket, key, s.lifetime(ctx), query, part.SHA256, transfer.HeaderChecksum)
+	return presignUpload(ctx, signer, bucket, key, s.lifetime(ctx), query, part.SHA256, size, transfer.HeaderChecksum)
 }
 
 // CompleteMultipart joins the stored parts into one object of size bytes. It returns an
@@ -147,10 +148,8 @@ func (s *Store) awaitObject(ctx context.Context, bucket, key string, size int64,
 		if time.Now().After(deadline) {
 			return &IncompleteError{"the object store has not joined the parts"}
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(pause):
+		if err := wait.Sleep(ctx, pause); err != nil {
+			return err
 		}
 	}
 }

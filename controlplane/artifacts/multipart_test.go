@@ -64,7 +64,7 @@ func TestAnUploadURLAcceptsOnlyTheAnnouncedContent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	link, err := s.PresignSealedPut(t.Context(), bucket, key, sum)
+	link, err := s.PresignSealedPut(t.Context(), bucket, key, sum, artifacts.AnySize)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +91,7 @@ func TestAnUploadURLAcceptsOnlyTheAnnouncedContent(t *testing.T) {
 	if err := s.Verify(t.Context(), []api.Artifact{a}); err == nil {
 		t.Error("another hash was not noticed")
 	}
-	empty, err := s.PresignSealedPut(t.Context(), bucket, key+".empty", sumOf(nil))
+	empty, err := s.PresignSealedPut(t.Context(), bucket, key+".empty", sumOf(nil), artifacts.AnySize)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +116,7 @@ func TestAnInterruptedMultipartUploadContinues(t *testing.T) {
 	}
 	put := func(id string, i int) int {
 		t.Helper()
-		link, err := s.PresignPart(t.Context(), bucket, key, id, parts[i])
+		link, err := s.PresignPart(t.Context(), bucket, key, id, parts[i], artifacts.AnySize)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -140,7 +140,7 @@ func TestAnInterruptedMultipartUploadContinues(t *testing.T) {
 	}
 	wrong := bytes.Clone(bodies[0])
 	wrong[5] ^= 1
-	link, _ := s.PresignPart(ctx, bucket, key, first.UploadID, parts[0])
+	link, _ := s.PresignPart(ctx, bucket, key, first.UploadID, parts[0], artifacts.AnySize)
 	if code := send(t, link, wrong, parts[0].SHA256); code/100 != 4 {
 		t.Errorf("a part of other bytes: status %d", code)
 	}

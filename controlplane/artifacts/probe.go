@@ -30,11 +30,12 @@ const (
 	ProbeBytes = 1 << 20
 )
 
-// Probe returns URLs to write, read and delete one object. It also deletes abandoned probes.
-func (s *Store) Probe(ctx context.Context, id string, now time.Time) (api.StoreProbe, error) {
+// Probe returns URLs to write, read and delete one object. It also deletes abandoned probes. For size,
+// see AnySize.
+func (s *Store) Probe(ctx context.Context, id string, now time.Time, size int64) (api.StoreProbe, error) {
 	p := api.StoreProbe{ID: id, Bucket: api.BucketArtifacts, Key: ProbePrefix + id, ExpiresAt: now.Add(probeTime).UTC(), MaxBytes: ProbeBytes, Time: now.UTC()}
 	var err error
-	if p.PutURL, err = presignUpload(ctx, s.signer, p.Bucket, p.Key, probeTime, url.Values{}, ""); err != nil {
+	if p.PutURL, err = presignUpload(ctx, s.signer, p.Bucket, p.Key, probeTime, url.Values{}, "", size); err != nil {
 		return p, err
 	}
 	for method, to := range map[string]*string{http.MethodGet: &p.GetURL, http.MethodDelete: &p.DeleteURL} {

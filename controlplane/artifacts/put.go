@@ -92,7 +92,7 @@ func (s *Store) put(ctx context.Context, bucket, key string, r io.Reader, size i
 			return a, transfer.ErrChanged
 		case last && number == 1:
 			return a, s.send(ctx, part.Bytes(), a.SHA256, func(ctx context.Context) (string, error) {
-				return s.sealPut(ctx, s.s3, bucket, key, a.SHA256)
+				return s.sealPut(ctx, s.s3, bucket, key, a.SHA256, AnySize)
 			})
 		case number == 1:
 			if upload, err = s.newUpload(ctx, bucket, key, sum); err != nil {
@@ -102,7 +102,7 @@ func (s *Store) put(ctx context.Context, bucket, key string, r io.Reader, size i
 		if n > 0 {
 			p := api.UploadPart{Number: number, Size: n, SHA256: sumOfBytes(part.Bytes())}
 			if err := s.send(ctx, part.Bytes(), p.SHA256, func(ctx context.Context) (string, error) {
-				return s.sealPart(ctx, s.s3, bucket, key, upload, p)
+				return s.sealPart(ctx, s.s3, bucket, key, upload, p, AnySize)
 			}); err != nil {
 				return a, err
 			}

@@ -16,28 +16,24 @@ import (
 	"github.com/tunemesh/tunemesh/api/transfer"
 )
 
+// AnySize as the size of an upload URL makes it accept content of any size. With another size, it accepts
+// only so many bytes. The hash alone does not ensure that: whoever announces it can lie about the size.
+const AnySize = -1
+
 // PresignSealedPut returns a URL for writing content of at most 5 GiB with a known SHA-256 (hex).
 // The signature covers the hash, so the store accepts nothing else. The client must send the
 // headers that transfer.Seal adds.
-func (s *Store) PresignSealedPut(ctx context.Context, bucket, key, sum string) (string, error) {
-	return s.sealPut(ctx, s.signer, bucket, key, sum)
+func (s *Store) PresignSealedPut(ctx context.Context, bucket, key, sum string, size int64) (string, error) {
+	return s.sealPut(ctx, s.signer, bucket, key, sum, size)
 }
 
-func (s *Store) sealPut(ctx context.Context, signer *minio.Client, bucket, key, sum string) (string, error) {
-	return presignUpload(ctx, signer, bucket, key, s.lifetime(ctx), url.Values{}, sum, transfer.HeaderChecksum, transfer.HeaderSHA256)
-}
-
-type sizeKey struct{}
-
-// WithLinkSize makes the upload URLs that are made with this context accept only so many bytes. The hash
-// alone does not: whoever announces it can lie about the size.
-func WithLinkSize(ctx context.Context, size int64) context.Context {
-	return context.WithValue(ctx, sizeKey{}, size)
+func (s *Store) sealPut(ctx context.Context, signer *minio.Client, bucket, key, sum string, size int64) (string, error) {
+	return presignUpload(ctx, signer, bucket, key, s.lifetime(ctx), url.Values{}, sum, size, transfer.HeaderChecksum, transfer.HeaderSHA256)
 }
 
 // presignUpload makes every upload URL. Its signature covers the named headers of package transfer.
 func presignUpload(ctx context.Context, signer *minio.Client, bucket, key string, lifetime time.Duration, query url.Values,
-	sum string, headers ...string) (string, error) {
+	sum string, size int64, headers ...string) (string, error) {
 	if !s3utils.IsAmazonEndpoint(*signer.EndpointURL()) { // Amazon refuses unsigned headers itself
 		headers = append(headers, transfer.HeaderNoCopy)
 	}
@@ -45,7 +41,7 @@ func presignUpload(ctx context.Context, signer *minio.Client, bucket, key string
 	var u *url.URL
 	if err == nil {
 		// Stores disagree on whether a length of 0 is part of the signature, and its hash says as much.
-		if size, ok := ctx.Value(sizeKey{}).(int64); ok && sum != sumOfBytes(nil) {
+		if size != AnySize && sum != sumOfBytes(nil) {
 			h.Set("Content-Length", strconv.FormatInt(size, 10))
 		}
 		u, err = signer.PresignHeader(ctx, http.MethodPut, bucket, key, lifetime, query, h)

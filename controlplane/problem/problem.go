@@ -100,6 +100,11 @@ func Field(field, format string, args ...any) error {
 	return Invalid(api.FieldError{Field: field, Message: fmt.Sprintf(format, args...)})
 }
 
+// Unavailable returns a 503 for a request that may succeed if it is repeated.
+func Unavailable(format string, args ...any) *Error {
+	return New(http.StatusServiceUnavailable, api.ProblemOverloaded, format, args...)
+}
+
 // NotLeader returns the 503 of a cluster that is electing a leader.
 func NotLeader() *Error {
 	return New(http.StatusServiceUnavailable, api.ProblemNotLeader, "the cluster has no leader at the moment: try again in a few seconds")

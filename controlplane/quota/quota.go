@@ -88,12 +88,12 @@ type Charge struct {
 	limited   bool
 }
 
-// Links returns a context for URLs that accept no more bytes than were reserved.
-func (c Charge) Links(ctx context.Context, size int64) context.Context {
+// LinkSize returns the size of an upload URL that accepts no more bytes than were reserved.
+func (c Charge) LinkSize(reserved int64) int64 {
 	if !c.limited {
-		return ctx
+		return artifacts.AnySize
 	}
-	return artifacts.WithLinkSize(ctx, size)
+	return reserved
 }
 
 // ReserveModel reserves room for files of a base model of a workspace. Those of a shared model count for the

@@ -3,7 +3,6 @@ package rest
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"path"
 	"slices"
 
@@ -13,41 +12,6 @@ import (
 	"github.com/tunemesh/tunemesh/controlplane/secrets"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
-
-// compose returns everything that a node needs to run its attempts, from one view of the state.
-func (s *Server) compose(ctx context.Context, view state.View, attempts []api.Attempt) ([]api.Assignment, error) {
-	out := make([]api.Assignment, 0, len(attempts))
-	links := map[[2]string]string{} // by bucket and key; attempts share datasets and models
-	for _, a := range attempts {
-		assignment, err := s.composeOne(ctx, view, a, links)
-		if err != nil {
-			return nil, fmt.Errorf("rest: assignment of job %s, stage %s, fence %d: %w", a.JobID, a.Stage, a.Fence, err)
-		}
-		out = append(out, assignment)
-	}
-	return out, nil
-}
-
-// composeOne returns the assignment for one attempt, with presigned URLs of its inputs.
-func (s *Server) composeOne(ctx context.Context, view state.View, a api.Attempt, links map[[2]string]string) (api.Assignment, error) {
-	out, stage, err := describe(view, a)
-	if err != nil {
-		return out, err
-	}
-	for i := range out.Inputs {
-		in := &out.Inputs[i].Artifact
-		object := [2]string{in.Bucket, in.Key}
-		if in.URL = links[object]; in.URL != "" {
-			continue
-		}
-		if *in, err = s.withURL(ctx, *in); err != nil {
-			return out, err
-		}
-		links[object] = in.URL
-	}
-	out.Checkpoint, err = s.newestCheckpoint(ctx, stage)
-	return out, err
-}
 
 // describe returns the input of an attempt: its config, and the outputs and artifacts of the
 // stages before it. It sees only the job's own workspace, whatever the config names and whoever asks.
@@ -126,25 +90,4 @@ func addSources(view state.View, job api.Job, out *api.Assignment) error {
 		}
 	}
 	return nil
-}
-
-func (s *Server) newestCheckpoint(ctx context.Context, stage api.Stage) (*api.Checkpoint, error) {
-	if len(stage.Checkpoints) == 0 {
-		return nil, nil
-	}
-	newest := stage.Checkpoints[0]
-	for _, c := range stage.Checkpoints[1:] {
-		if !c.CreatedAt.Before(newest.CreatedAt) {
-			newest = c
-		}
-	}
-	files := make([]api.Artifact, len(newest.Files))
-	for i, f := range newest.Files {
-		var err error
-		if files[i], err = s.withURL(ctx, f); err != nil {
-			return nil, err
-		}
-	}
-	newest.Files = files // newest is a copy; rows of the state must not change
-	return &newest, nil
 }

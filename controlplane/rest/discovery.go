@@ -56,20 +56,6 @@ func (s *Server) discoverTargets(ctx context.Context, in *readIn) (*targetsOut, 
 	return &targetsOut{groups}, nil
 }
 
-// agentMetricsPort is where agents serve their metrics by default.
-const agentMetricsPort = 7704
-
-// mayScrape reports whether a node that connects from an address may send Prometheus to a target. Behind
-// a proxy or a NAT, the server cannot see the node's own address. The node may then name a private one,
-// but only with the port at which nothing but an agent answers.
-func mayScrape(target string, from netip.Addr) bool {
-	to, err := netip.ParseAddrPort(target)
-	if err != nil || to.Addr().Zone() != "" {
-		return false
-	}
-	return to.Addr().Unmap() == from.Unmap() || to.Addr().IsPrivate() && to.Port() == agentMetricsPort
-}
-
 // nodeAddress is callerAddress, but also recognizes a forwarded request in a cluster without TLS.
 func (s *Server) nodeAddress(r *http.Request) netip.Addr {
 	if a, err := netip.ParseAddr(r.Header.Get("X-Forwarded-For")); err == nil && s.byServer(r) {

@@ -16,9 +16,5 @@ func (s *Server) probeRoutes() {
 
 func (s *Server) probeStore(ctx context.Context, _ *struct{}) (*one[api.StoreProbe], error) {
 	// A probe counts for no quota, so its link must not accept gigabytes.
-	p, err := s.Objects.Probe(artifacts.WithLinkSize(ctx, artifacts.ProbeBytes), ulid.Make().String(), s.Clock())
-	if err != nil {
-		return nil, err
-	}
-	return &one[api.StoreProbe]{p}, nil
+	return respond(s.Objects.Probe(ctx, ulid.Make().String(), s.Clock(), artifacts.ProbeBytes))
 }

@@ -79,7 +79,7 @@ func TestLeftoverProbesAreDeleted(t *testing.T) {
 		after time.Duration
 		want  int
 	}{{time.Minute, 200}, {2 * time.Hour, 404}} {
-		if _, err := m.store.Probe(t.Context(), "01JD0000000000000000000001", time.Now().Add(c.after)); err != nil {
+		if _, err := m.store.Probe(t.Context(), "01JD0000000000000000000001", time.Now().Add(c.after), artifacts.ProbeBytes); err != nil {
 			t.Fatal(err)
 		}
 		if status, _ := useLink(t, http.MethodGet, p.GetURL, ""); status != c.want {

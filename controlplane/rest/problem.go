@@ -79,19 +79,6 @@ func (s *Server) asProblem(err error) error {
 	return problem.New(http.StatusInternalServerError, api.ProblemInternal, "internal error; see the server's log")
 }
 
-// fromDispatch converts an error of Dispatch. Errors of state and consensus pass unchanged. Any
-// other error means that the scheduling loop does not run, so this server does not lead.
-func (s *Server) fromDispatch(err error) error {
-	var domain *state.Error
-	switch {
-	case err == nil, errors.As(err, &domain), errors.Is(err, consensus.ErrUnknownOutcome), errors.Is(err, consensus.ErrOverloaded),
-		errors.Is(err, consensus.ErrDiskFull), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
-		return err
-	}
-	s.Log.Debug("the scheduling loop is not running", "err", err)
-	return problem.NotLeader()
-}
-
 // writeProblem writes a problem document outside of huma.
 func writeProblem(w http.ResponseWriter, r *http.Request, p *api.Problem) {
 	h := w.Header()

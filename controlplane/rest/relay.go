@@ -118,12 +118,9 @@ func (s *Server) nextRequest(ctx context.Context, in *nextRequestIn) (*one[api.S
 		return nil, err
 	}
 	defer cancel()
-	a, err := s.attempt(ctx, in.Fence)
+	a, err := s.agents.Live(ctx, callingNode(ctx), in.Fence)
 	if err != nil {
 		return nil, err
-	}
-	if a.State.Terminal() {
-		return nil, problem.StaleFence("the attempt with fence " + strconv.FormatUint(in.Fence, 10) + " is " + string(a.State))
 	}
 	s.relay.mu.Lock()
 	d := s.relay.of(a.JobID)
@@ -159,7 +156,7 @@ func (s *Server) answerRequest(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return problem.Field("fence", "is not a number")
 	}
-	a, err := s.attempt(r.Context(), fence)
+	a, err := s.agents.Attempt(r.Context(), callingNode(r.Context()), fence)
 	if err != nil {
 		return err
 	}

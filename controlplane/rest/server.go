@@ -16,12 +16,14 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/accounts"
+	"github.com/tunemesh/tunemesh/controlplane/attempts"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/events"
 	"github.com/tunemesh/tunemesh/controlplane/inspect"
 	"github.com/tunemesh/tunemesh/controlplane/quota"
 	"github.com/tunemesh/tunemesh/controlplane/reader"
 	"github.com/tunemesh/tunemesh/controlplane/state"
+	"github.com/tunemesh/tunemesh/controlplane/uploads"
 	"github.com/tunemesh/tunemesh/controlplane/wording"
 	"github.com/tunemesh/tunemesh/internal/connlimit"
 	"github.com/tunemesh/tunemesh/ui"
@@ -47,17 +49,10 @@ type Raft interface {
 
 // Dispatch is the leader's scheduling loop. *dispatch.Dispatcher implements it.
 type Dispatch interface {
-	Heartbeat(nodeID string, h api.Heartbeat) (api.HeartbeatReply, error)
-	// Polling returns a channel that is closed when a node's poll must end, to test whether it is alive.
-	Polling(nodeID string) <-chan struct{}
-	Report(ctx context.Context, fence uint64, r api.AttemptReport) error
+	attempts.Dispatch
 	WaitReason(jobID, stage string) string
-	// FillNode sets the fields of a node that only the leader knows.
-	FillNode(n *api.Node)
-	// FillStage does the same for a running stage.
+	// FillStage sets the fields of a running stage that only the leader knows.
 	FillStage(s *api.Stage)
-	// Late reports events that arrived after their job's events were archived.
-	Late(jobID string)
 }
 
 // Config configures a Server. Raft, Store, Dispatch, Events and Objects are required.
@@ -170,35 +165,34 @@ type Server struct {
 	Raft  scopedRaft
 	whole *state.Store // of all workspaces
 
-	mux        *http.ServeMux
-	api        huma.API            // of people
-	internal   huma.API            // of agents and servers
-	queries    map[string][]string // query parameters of each route, by pattern
-	rules      auth.Rules
-	metrics    *metrics
-	proxy      *leaderProxy
-	challenges *challenges
-	handler    http.Handler
-	streams    chan struct{} // one element per open stream
-	streamsOf  streamCounts
-	unsent     connlimit.Unsent
-	files      *inspect.Files
-	accounts   *accounts.Service
-	ui         *ui.UI
-	running    *progress
-	feed       *feed
-	curves     *curveCache
-	loads      loads
-	relay      relay
+	mux       *http.ServeMux
+	api       huma.API            // of people
+	internal  huma.API            // of agents and servers
+	queries   map[string][]string // query parameters of each route, by pattern
+	rules     auth.Rules
+	metrics   *metrics
+	proxy     *leaderProxy
+	handler   http.Handler
+	streams   chan struct{} // one element per open stream
+	streamsOf streamCounts
+	unsent    connlimit.Unsent
+	files     *inspect.Files
+	accounts  *accounts.Service
+	ui        *ui.UI
+	running   *progress
+	feed      *feed
+	curves    *curveCache
+	loads     loads
+	relay     relay
 
 	closing      context.Context // done when streams and long polls must end
 	close        context.CancelFunc
 	chunks       *chunkCache
 	decompressor decompressor
 	leadership   leadershipWatch
-	seals        *seals
+	agents       *attempts.Agents
+	models       uploads.Models
 	quotas       *quota.Keeper
-	unapproved   sync.Map // ids of nodes without gossip keys, because they waited for approval
 	closeOnce    sync.Once
 }
 
@@ -207,7 +201,7 @@ func New(c Config) (*Server, error) {
 	if c.Raft == nil || c.Store == nil || c.Dispatch == nil || c.Events == nil || c.Objects == nil {
 		return nil, errors.New("rest: Raft, Store, Dispatch, Events and Objects are required")
 	}
-	s := &Server{Config: c.withDefaults(), whole: c.Store, mux: http.NewServeMux(), rules: auth.Rules{}, chunks: newChunkCache(), challenges: newChallenges(), seals: newSeals(), running: newProgress(), curves: newCurveCache()}
+	s := &Server{Config: c.withDefaults(), whole: c.Store, mux: http.NewServeMux(), rules: auth.Rules{}, chunks: newChunkCache(), running: newProgress(), curves: newCurveCache()}
 	s.Raft = scopedRaft{c.Raft, s.view, s.stillAllowed}
 	s.accounts = accounts.New(accounts.Config{
 		Store: c.Store, Raft: s.Raft, Cluster: c.Cluster, Passwords: auth.NewPasswords(), Clock: s.Clock, Log: s.Log,
@@ -231,6 +225,15 @@ func New(c Config) (*Server, error) {
 	if s.metrics, err = newMetrics(s.Registry, s.Version, s.seriesExpired); err != nil {
 		return nil, err
 	}
+	files := uploads.Files{Objects: s.Objects, Log: s.Log}
+	s.models = uploads.Models{
+		Files: files, State: s.whole, Apply: s.Raft.Apply, Quotas: s.quotas, Challenges: auth.NewChallenges(), Clock: s.Clock,
+	}
+	s.agents = attempts.New(attempts.Config{
+		State: s.whole, Raft: s.Raft, Dispatch: leadingDispatch{s.Dispatch, s.Log}, Events: s.Events, Files: files, Input: describe,
+		Observe: func(list []api.Event) { s.metrics.observe(list, s.Clock()); s.running.observe(list) },
+		Gossip:  s.Gossip, HeartbeatInterval: s.HeartbeatInterval, LeaseTTL: s.LeaseTTL, Clock: s.Clock, Log: s.Log,
+	})
 	s.proxy = newLeaderProxy(s.Raft, s.Dial, s.PeerTLS, s.ForwardKey, s.Log)
 	s.api = humago.New(s.mux, s.apiConfig("Tunemesh"))
 	s.internal = humago.New(s.mux, s.apiConfig("Tunemesh, for agents and servers"))

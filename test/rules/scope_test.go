@@ -12,16 +12,13 @@ import (
 // must use s.view(ctx), which has only what the caller may see.
 var seesWhole = map[string]string{
 	"access.go":      "watches jobs",
-	"agents.go":      "agents run the jobs of all workspaces",
 	"audit.go":       "the audit log is for admins of the mesh",
 	"connections.go": "finds the token whose connections it counts",
 	"deletions.go":   "waits for a deletion that the view has",
-	"enrol.go":       "nodes belong to the mesh",
 	"feed.go":        "compares once for all viewers; each message says who may see it",
 	"leader.go":      "reads the index of the state",
 	"login.go":       "shows the public keys of the mesh",
 	"metrics.go":     "drops the series of jobs that ended",
-	"model_files.go": "compares the hashes of files within one workspace",
 	"ratelimits.go":  "finds the token whose requests it counts",
 	"server.go":      "creates the server",
 	"snapshot.go":    "only for admins of the mesh",

@@ -145,7 +145,7 @@ func (o objectsOf) PresignGet(_ context.Context, bucket, key string) (string, er
 }
 
 // PresignSealedPut implements rest.Objects.
-func (o objectsOf) PresignSealedPut(ctx context.Context, bucket, key, _ string) (string, error) {
+func (o objectsOf) PresignSealedPut(ctx context.Context, bucket, key, _ string, _ int64) (string, error) {
 	return o.PresignGet(ctx, bucket, key)
 }
 

@@ -1,4 +1,4 @@
-package rest
+package attempts
 
 import "sync"
 
@@ -12,8 +12,6 @@ type seals struct {
 	byFence map[uint64]map[string]string // SHA-256 by bucket and key
 	limit   int                          // number of attempts at which to forget those that have ended
 }
-
-func newSeals() *seals { return &seals{byFence: map[uint64]map[string]string{}, limit: 100} }
 
 // seal reports whether a link for this content may be signed. ended tells which attempts cannot
 // upload any more.
