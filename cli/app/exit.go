@@ -20,7 +20,6 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/cli/format"
-	"github.com/tunemesh/tunemesh/cli/settings"
 	"github.com/tunemesh/tunemesh/cli/table"
 )
 
@@ -65,19 +64,6 @@ func Usage(c *cobra.Command, format string, args ...any) error {
 // Invalid returns an error about the user's input. The hint says how to correct it.
 func Invalid(hint, format string, args ...any) error {
 	return &Error{Code: ExitUsage, Title: fmt.Sprintf(format, args...), Hint: hint}
-}
-
-// InvalidAt returns an error about several mistakes in the user's settings.
-func InvalidAt(title string, mistakes []error) error {
-	f := &Error{Code: ExitUsage, Title: title}
-	for _, m := range mistakes {
-		field := api.FieldError{Message: m.Error()}
-		if at, ok := m.(settings.Mistake); ok {
-			field = api.FieldError{Field: at.Place, Message: at.Err.Error()}
-		}
-		f.Fields = append(f.Fields, field)
-	}
-	return f
 }
 
 // Unreachable returns an error about a service that does not answer.

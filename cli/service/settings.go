@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/settings"
@@ -60,7 +61,7 @@ func (all services) apply(name string, environ []string) (settings.Applied, erro
 		},
 	})
 	if several, ok := err.(interface{ Unwrap() []error }); ok && len(several.Unwrap()) > 1 {
-		return applied, app.InvalidAt("the settings contain mistakes", several.Unwrap())
+		return applied, invalidAt("the settings contain mistakes", several.Unwrap())
 	}
 	if err != nil {
 		return applied, app.Exit(app.ExitUsage, err)
@@ -75,4 +76,17 @@ func valueOf(environ []string, variable string) string {
 		}
 	}
 	return ""
+}
+
+// invalidAt returns an error about several mistakes in the user's settings.
+func invalidAt(title string, mistakes []error) error {
+	f := &app.Error{Code: app.ExitUsage, Title: title}
+	for _, m := range mistakes {
+		field := api.FieldError{Message: m.Error()}
+		if at, ok := m.(settings.Mistake); ok {
+			field = api.FieldError{Field: at.Place, Message: at.Err.Error()}
+		}
+		f.Fields = append(f.Fields, field)
+	}
+	return f
 }
