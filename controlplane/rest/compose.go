@@ -8,6 +8,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/controlplane/catalog"
 	"github.com/tunemesh/tunemesh/controlplane/planning"
 	"github.com/tunemesh/tunemesh/controlplane/secrets"
 	"github.com/tunemesh/tunemesh/controlplane/state"
@@ -55,7 +56,7 @@ func (s *Server) withInput(ctx context.Context, view state.View, letters []api.D
 				input.Config, input.Stage.Config = secrets.Hide(input.Config), secrets.Hide(input.Stage.Config)
 				if !s.readsData(ctx, l.JobID) {
 					for stage, output := range input.PreviousOutput {
-						input.PreviousOutput[stage] = withoutData(output)
+						input.PreviousOutput[stage] = catalog.WithoutData(output)
 					}
 				}
 				l.Input = &input

@@ -8,8 +8,6 @@ import (
 	"net/http"
 	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -17,6 +15,7 @@ import (
 	"github.com/tunemesh/tunemesh/controlplane/accounts"
 	"github.com/tunemesh/tunemesh/controlplane/artifacts"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/catalog"
 	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/quota"
 	"github.com/tunemesh/tunemesh/controlplane/state"
@@ -29,34 +28,17 @@ const uploadIdleTime = time.Minute
 func uploadOperation() huma.Operation {
 	return op("POST", "/api/v1/datasets", tagDatasets, "upload-dataset", "Upload a dataset", func(o *huma.Operation) {
 		o.Description = "The request body is the file itself. Uploading the same bytes again returns the existing dataset, with status 200 instead of 201."
-		o.Parameters = []*huma.Param{{Name: "name", In: "query", Required: true, Description: "file name with its extension, such as data.csv", Schema: &huma.Schema{Type: "string", MaxLength: ptr(maxFileName)}},
-			{Name: "workspace", In: "query", Description: "workspace that the dataset belongs to; by default the only one that you can change, or default", Schema: &huma.Schema{Type: "string", MaxLength: ptr(maxFileName)}}}
+		o.Parameters = []*huma.Param{{Name: "name", In: "query", Required: true, Description: "file name with its extension, such as data.csv", Schema: &huma.Schema{Type: "string", MaxLength: new(catalog.MaxFileName)}},
+			{Name: "workspace", In: "query", Description: "workspace that the dataset belongs to; by default the only one that you can change, or default", Schema: &huma.Schema{Type: "string", MaxLength: new(catalog.MaxFileName)}}}
 		o.RequestBody = &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{"application/octet-stream": {Schema: &huma.Schema{Type: "string", Format: "binary"}}}}
 		o.Responses = map[string]*huma.Response{"201": {Description: "Created", Content: map[string]*huma.MediaType{"application/json": {Schema: &huma.Schema{Ref: "#/components/schemas/Dataset"}}}}}
 	})
 }
 
-func ptr[T any](v T) *T { return &v }
-
-// maxFileName limits the length of names in bytes.
-const maxFileName = 255
-
-func checkFileName(name string) error {
-	switch {
-	case name == "":
-		return problem.Field("name", "is required: use the file name with its extension")
-	case len(name) > maxFileName:
-		return problem.Field("name", "is %d bytes long, at most %d are allowed", len(name), maxFileName)
-	case !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) || strings.ContainsAny(name, `/\`):
-		return problem.Field("name", "must be a plain file name without slashes or control characters")
-	}
-	return nil
-}
-
 // uploadDataset streams a file into the object store and records it.
 func (s *Server) uploadDataset(w http.ResponseWriter, r *http.Request) error {
 	name := r.URL.Query().Get("name")
-	if err := checkFileName(name); err != nil {
+	if err := catalog.CheckFileName(name); err != nil {
 		return err
 	}
 	if kind := r.Header.Get("Content-Type"); strings.HasPrefix(kind, "multipart/") {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/catalog"
 	"github.com/tunemesh/tunemesh/controlplane/consensus"
 	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
@@ -65,66 +66,47 @@ type deleteModelIn struct {
 type deletionOut = one[api.Deletion]
 
 func (s *Server) deleteJob(ctx context.Context, in *deleteIn) (*deletionOut, error) {
-	if job, err := s.view(ctx).Job(in.ID); err == nil {
-		if err := s.mayDelete(ctx, "job "+job.ID, job.Workspace, job.Owner); err != nil {
-			return nil, err
-		}
-	}
-	return s.delete(ctx, api.DeletionJob, in.ID, in.DependentsIn, func(d state.Dependents) state.Command {
-		return in.guard(state.KindJob, in.ID, state.DeleteJob{JobID: in.ID, Dependents: d, By: auth.Caller(ctx).Name, At: s.Clock().UTC()})
-	})
+	return s.delete(ctx, api.DeletionJob, state.KindJob, *in)
 }
 
 func (s *Server) deleteDataset(ctx context.Context, in *deleteIn) (*deletionOut, error) {
-	if dataset, err := s.view(ctx).Dataset(in.ID); err == nil {
-		if err := s.mayDelete(ctx, "dataset "+dataset.ID, dataset.Workspace, dataset.Owner); err != nil {
-			return nil, err
-		}
-	}
-	return s.delete(ctx, api.DeletionDataset, in.ID, in.DependentsIn, func(d state.Dependents) state.Command {
-		return in.guard(state.KindDataset, in.ID, state.DeleteDataset{ID: in.ID, Dependents: d, By: auth.Caller(ctx).Name, At: s.Clock().UTC()})
-	})
+	return s.delete(ctx, api.DeletionDataset, state.KindDataset, *in)
 }
 
 func (s *Server) deleteModel(ctx context.Context, in *deleteModelIn) (*deletionOut, error) {
-	if _, err := s.view(ctx).Model(in.Name); err == nil && !s.changesModel(ctx, in.Name) {
-		return nil, sharedModel(in.Name)
-	}
-	return s.delete(ctx, api.DeletionModel, in.Name, in.DependentsIn, func(d state.Dependents) state.Command {
-		return in.guard(state.KindModel, in.Name, state.DeleteModel{Name: in.Name, Dependents: d, By: auth.Caller(ctx).Name, At: s.Clock().UTC()})
-	})
+	return s.delete(ctx, api.DeletionModel, state.KindModel, deleteIn{in.IfMatch, in.Name, in.DependentsIn})
 }
 
-// delete applies the command that build returns, and waits until the files are gone. The state
-// refuses what does not exist, and accepts what is already deleted.
-func (s *Server) delete(ctx context.Context, kind api.DeletionKind, id string, in DependentsIn, build func(state.Dependents) state.Command) (*deletionOut, error) {
-	users := s.view(ctx).Dependents(kind, id)
+func (s *Server) delete(ctx context.Context, kind api.DeletionKind, guarded state.Kind, in deleteIn) (*deletionOut, error) {
 	if in.DryRun {
-		return s.planDeletion(ctx, kind, id, in.Cascade, users)
-	}
-	d := state.Dependents{Force: in.Force && !in.Cascade}
-	if in.Cascade || in.Force {
-		for _, j := range users {
-			if err := s.mayDelete(ctx, "job "+j.ID+", which uses it,", j.Workspace, j.Owner); err != nil {
-				return nil, err
+		return respond(s.editor(ctx).DryRun(kind, in.ID, in.Cascade, func(job string) (files, bytes int64, err error) {
+			size, err := s.Objects.JobSize(ctx, job)
+			if err != nil {
+				err = s.storeFailed("cannot list the files of job "+job, err)
 			}
-			if in.Cascade {
-				d.Jobs = append(d.Jobs, j.ID)
-			}
-		}
+			return size.Files, size.Bytes, err
+		}))
 	}
-	_, err := s.Raft.Apply(ctx, build(d))
-	if errors.Is(err, state.ErrInUse) {
-		p := problem.New(http.StatusConflict, api.ProblemInUse, "%v", err)
-		p.Hint = "delete these jobs first; on the command line, --cascade does it, and --force keeps them, but then they cannot be resumed"
-		return nil, p
-	}
+	command, err := s.editor(ctx).Delete(kind, in.ID, in.Cascade, in.Force)
 	if err != nil {
 		return nil, err
 	}
-	return s.awaitDeletion(ctx, kind, id)
+	if _, err := s.Raft.Apply(ctx, in.guard(guarded, in.ID, command)); err != nil {
+		return nil, inUse(err, "delete these jobs first; on the command line, --cascade does it, "+
+			"and --force keeps them, but then they cannot be resumed")
+	}
+	return s.awaitDeletion(ctx, kind, in.ID)
 }
 
+// inUse adds a hint to state.ErrInUse, and returns other errors as they are.
+func inUse(err error, hint string) error {
+	if errors.Is(err, state.ErrInUse) {
+		return problem.New(http.StatusConflict, api.ProblemInUse, "%v", err).WithHint("%s", hint)
+	}
+	return err
+}
+
+// awaitDeletion waits until the files are gone.
 func (s *Server) awaitDeletion(ctx context.Context, kind api.DeletionKind, id string) (*deletionOut, error) {
 	ctx, cancel := context.WithTimeout(ctx, deletionWait)
 	defer cancel()
@@ -135,18 +117,6 @@ func (s *Server) awaitDeletion(ctx context.Context, kind api.DeletionKind, id st
 	return &deletionOut{d}, err
 }
 
-// mayDelete returns an error unless the caller created something or is an admin of its workspace.
-func (s *Server) mayDelete(ctx context.Context, what, workspace string, by api.Owner) error {
-	createdBy := by.Name
-	if s.accounts.Controls(auth.Caller(ctx), workspace, by) {
-		return nil
-	}
-	if createdBy == "" {
-		return problem.Forbidden("deleting %s requires the role admin", strings.TrimSuffix(what, ","))
-	}
-	return problem.Forbidden("%s was created by %s: only %s or an admin can delete it", what, createdBy, createdBy)
-}
-
 type deleteCheckpointsIn struct {
 	ID    string   `path:"id" maxLength:"256"`
 	Names []string `query:"name" doc:"names of the checkpoints, separated by commas; all by default" maxItems:"100"`
@@ -154,29 +124,21 @@ type deleteCheckpointsIn struct {
 }
 
 func (s *Server) deleteCheckpoints(ctx context.Context, in *deleteCheckpointsIn) (*deletionOut, error) {
-	job, err := s.view(ctx).Job(in.ID)
-	if err == nil {
-		err = s.mayDelete(ctx, "job "+job.ID, job.Workspace, job.Owner)
-	}
+	command, err := s.editor(ctx).DeleteCheckpoints(in.ID, in.Names, in.Force)
 	if err != nil {
 		return nil, err
 	}
-	result, err := s.Raft.Apply(ctx, state.DeleteCheckpoints{JobID: job.ID, Names: in.Names, Force: in.Force, By: auth.Caller(ctx).Name, At: s.Clock().UTC()})
-	if errors.Is(err, state.ErrInUse) {
-		p := problem.New(http.StatusConflict, api.ProblemInUse, "%v", err)
-		p.Hint = "use --force to delete it anyway, or name the other checkpoints"
-		return nil, p
-	}
+	result, err := s.Raft.Apply(ctx, command)
 	if err != nil {
-		return nil, err
+		return nil, inUse(err, "use --force to delete it anyway, or name the other checkpoints")
 	}
-	if _, err := s.view(ctx).Deletion(api.DeletionCheckpoints, job.ID); err != nil && !result.Created {
+	if _, err := s.view(ctx).Deletion(api.DeletionCheckpoints, in.ID); err != nil && !result.Created {
 		if len(in.Names) > 0 {
-			return nil, problem.NotFound("job %s has no checkpoint %s", job.ID, strings.Join(in.Names, ", "))
+			return nil, problem.NotFound("job %s has no checkpoint %s", in.ID, strings.Join(in.Names, ", "))
 		}
-		return nil, problem.NotFound("job %s has no checkpoints", job.ID)
+		return nil, problem.NotFound("job %s has no checkpoints", in.ID)
 	}
-	return s.awaitDeletion(ctx, api.DeletionCheckpoints, job.ID)
+	return s.awaitDeletion(ctx, api.DeletionCheckpoints, in.ID)
 }
 
 var garbageOrder = order[api.GarbageItem]{id: func(i api.GarbageItem) string { return i.Kind + " " + i.ID + " " + i.Reason }, usual: "-bytes", by: map[string]func(api.GarbageItem) string{
@@ -193,31 +155,13 @@ func (s *Server) findGarbage(ctx context.Context, in *ListParams) (*one[api.Garb
 	if err != nil {
 		return nil, s.garbageFailed(err)
 	}
-	g = garbageIn(s.view(ctx), g)
+	g = catalog.GarbageIn(s.view(ctx), g)
 	page, err := garbageOrder.page(g.Items, *in)
 	if err != nil {
 		return nil, err
 	}
 	g.Items, g.Next = page.Body.Items, page.Body.Next
 	return &one[api.Garbage]{g}, nil
-}
-
-// garbageIn returns the garbage that belongs to the workspaces of a view.
-func garbageIn(view state.View, g api.Garbage) api.Garbage {
-	if view.Whole() {
-		return g
-	}
-	out := api.Garbage{UnknownFiles: g.UnknownFiles, UnknownBytes: g.UnknownBytes} // of jobs that nobody here knows
-	for _, item := range g.Items {
-		_, noJob := view.Job(item.ID)
-		_, noDataset := view.Dataset(item.ID)
-		_, notDeleted := view.Deletion(api.DeletionJob, item.ID)
-		if noJob == nil || noDataset == nil || notDeleted == nil {
-			out.Items = append(out.Items, item)
-			out.Files, out.Bytes = out.Files+item.Files, out.Bytes+item.Bytes
-		}
-	}
-	return out
 }
 
 func (s *Server) collectGarbage(ctx context.Context, _ *struct{}) (*one[api.Garbage], error) {

@@ -9,14 +9,12 @@ import (
 	"net/http"
 	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/oklog/ulid/v2"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/controlplane/accounts"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/catalog"
@@ -24,14 +22,7 @@ import (
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
-const (
-	tagDeployments = "Deployments"
-	// deploymentIdle is after how many minutes without a request a deployment stops.
-	deploymentIdle = 15
-	// servingOverhead is the memory that serving takes besides the weights, for the program and the
-	// requests' caches.
-	servingOverhead = 512 << 20
-)
+const tagDeployments = "Deployments"
 
 func (s *Server) deploymentRoutes() {
 	add(s, api.RoleUser, op("POST", "/api/v1/deployments", tagDeployments, "create-deployment", "Serve a model", func(o *huma.Operation) {
@@ -65,7 +56,6 @@ type deploymentOut struct {
 
 func (s *Server) createDeployment(ctx context.Context, in *createDeploymentIn) (*deploymentOut, error) {
 	spec := in.Body
-	spec.IdleMinutes = cmp.Or(spec.IdleMinutes, deploymentIdle)
 	view := s.view(ctx)
 	if j, err := view.Job(spec.Model); err == nil && spec.Workspace == "" {
 		spec.Workspace = state.HomeOf(j.Workspace)
@@ -75,116 +65,26 @@ func (s *Server) createDeployment(ctx context.Context, in *createDeploymentIn) (
 		return nil, err
 	}
 	view, spec.Workspace = view.In(workspace), state.StoredHome(workspace)
-	model, size, err := servedModel(view, spec.Model)
+	command, existing, err := s.deployments(view).Create(spec)
 	if err != nil {
 		return nil, err
 	}
-	spec.WithBase = spec.WithBase && model != spec.Model
-	for _, d := range s.deployments(view) {
-		if (d.State == api.DeploymentReady || d.State == api.DeploymentStarting) && d.DeploymentSpec == spec {
-			return &deploymentOut{http.StatusOK, d}, nil
-		}
+	if existing != nil {
+		return &deploymentOut{http.StatusOK, *existing}, nil
 	}
 	if err := s.quotas.CheckJob(view, workspace, false); err != nil {
 		return nil, err
 	}
-	serving := contract.InferenceConfig{IdleMinutes: spec.IdleMinutes, WithBase: spec.WithBase}
-	if model != spec.Model {
-		serving.Job = spec.Model
-	}
-	if serving.WithBase {
-		size *= 2
-	}
-	config, err := json.Marshal(map[string]any{"model": model, "inference": serving})
-	if err != nil {
-		return nil, err
-	}
-	pipeline := api.Pipeline{Stages: []api.StageSpec{{Name: "serve", Kind: api.KindInference, Requires: api.Requirements{MemoryBytes: size + servingOverhead}}}}
-	id := api.JobPrefix + ulid.Make().String()
-	command := state.CreateJob{
-		Spec:     api.JobSpec{ID: id, Workspace: spec.Workspace, Name: "serve " + spec.Model, Config: config, Pipeline: &pipeline},
-		Pipeline: pipeline.Normalize(), Model: model, Owner: accounts.Owner(auth.Caller(ctx)), At: s.Clock().UTC(),
-	}
-	if serving.Job != "" {
-		command.Continues = []string{serving.Job} // it cannot be deleted while it is served
-	}
+	command.Spec.ID, command.Owner, command.At = api.JobPrefix+ulid.Make().String(), accounts.Owner(auth.Caller(ctx)), s.Clock().UTC()
 	if _, err := s.Raft.Apply(ctx, command); err != nil {
 		return nil, err
 	}
-	d, err := s.deployment(s.view(ctx), id)
+	d, err := s.deployments(s.view(ctx)).Get(command.Spec.ID)
 	return &deploymentOut{http.StatusCreated, d}, err
 }
 
-// servedModel returns the base model that a deployment needs, and the size of its weights. name is that
-// of a base model, or the id of a job.
-func servedModel(view state.View, name string) (base string, size int64, err error) {
-	base = name
-	if j, err := view.Job(name); err == nil {
-		if _, err := catalog.TunedFiles(view, j.ID); err != nil {
-			return "", 0, problem.Field("model", "%v", err)
-		}
-		base = j.Model
-	}
-	m, err := view.Model(base)
-	if err != nil {
-		return "", 0, problem.Field("model", "is %q: there is no such base model, and no job with this id", name)
-	}
-	for _, f := range m.Files {
-		if strings.HasSuffix(f.Name, ".safetensors") {
-			size += f.Size
-		}
-	}
-	return base, size, nil
-}
-
-// deployments returns the deployments, newest first.
-func (s *Server) deployments(view state.View) []api.Deployment {
-	var out []api.Deployment
-	for _, j := range view.Serving() {
-		if d, err := s.deployment(view, j.ID); err == nil {
-			out = append(out, d)
-		}
-	}
-	return out
-}
-
-// deployment returns a deployment. A job is one if it has no data and a single stage, which serves.
-func (s *Server) deployment(view state.View, id string) (api.Deployment, error) {
-	none := problem.NotFound("there is no deployment %q", id)
-	j, err := view.Job(id)
-	if err != nil || !j.Serves() {
-		return api.Deployment{}, none
-	}
-	stage, err := view.Stage(id, j.Pipeline.Stages[0].Name)
-	if err != nil {
-		return api.Deployment{}, none
-	}
-	config, err := contract.ParseConfig(j.Config, false)
-	if err != nil {
-		return api.Deployment{}, none
-	}
-	c := config.Inference
-	d := api.Deployment{ID: id, DeploymentSpec: api.DeploymentSpec{Workspace: j.Workspace, Model: cmp.Or(c.Job, j.Model), WithBase: c.WithBase, IdleMinutes: c.IdleMinutes},
-		NodeID: stage.NodeID, State: api.DeploymentStarting, Owner: j.Owner, CreatedAt: j.CreatedAt}
-	d.Models = []string{d.Model}
-	if c.WithBase {
-		d.Models = append(d.Models, j.Model)
-	}
-	switch {
-	case j.State == api.JobFailed:
-		d.State, d.Reason = api.DeploymentFailed, j.Reason
-	case j.State == api.JobSucceeded:
-		d.State, d.Reason = api.DeploymentStopped, "there was no request for a while"
-	case j.State == api.JobCancelled:
-		d.State, d.Reason = api.DeploymentStopped, j.Reason
-	case stage.State == api.StageReady:
-		d.Reason = cmp.Or(s.Dispatch.WaitReason(id, stage.Name), "waits for a node")
-	case s.relay.ready(id):
-		d.State = api.DeploymentReady
-	default:
-		d.Reason = "loads the model"
-	}
-	return d, nil
+func (s *Server) deployments(view state.View) catalog.Deployments {
+	return catalog.Deployments{View: view, Leader: s.Dispatch, Ready: s.relay.ready}
 }
 
 var deploymentOrder = order[api.Deployment]{id: func(d api.Deployment) string { return d.ID }, usual: "-created_at", by: map[string]func(api.Deployment) string{
@@ -202,7 +102,7 @@ func (s *Server) listDeployments(ctx context.Context, in *listDeploymentsIn) (*l
 	if err := s.fresh(ctx, in.ReadParams); err != nil {
 		return nil, err
 	}
-	return deploymentOrder.page(only(s.deployments(s.view(ctx)), func(d api.Deployment) bool {
+	return deploymentOrder.page(only(s.deployments(s.view(ctx)).List(), func(d api.Deployment) bool {
 		return (in.Model == "" || d.Model == in.Model) && (len(in.State) == 0 || slices.Contains(in.State, string(d.State)))
 	}), in.ListParams)
 }
@@ -211,25 +111,25 @@ func (s *Server) getDeployment(ctx context.Context, in *readID) (*one[api.Deploy
 	if err := s.fresh(ctx, in.ReadParams); err != nil {
 		return nil, err
 	}
-	d, err := s.deployment(s.view(ctx), in.ID)
+	d, err := s.deployments(s.view(ctx)).Get(in.ID)
 	return &one[api.Deployment]{d}, err
 }
 
 func (s *Server) deleteDeployment(ctx context.Context, in *idIn) (*one[api.Deployment], error) {
-	d, err := s.deployment(s.view(ctx), in.ID)
+	d, err := s.deployments(s.view(ctx)).Get(in.ID)
 	if err == nil {
-		err = s.mayChange(ctx, "deployment "+d.ID, d.Workspace, d.Owner)
+		err = s.editor(ctx).MayChange("deployment "+d.ID, d.Workspace, d.Owner)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if d.State == api.DeploymentStarting || d.State == api.DeploymentReady {
+	if catalog.Active(d) {
 		if _, err := s.Raft.Apply(ctx, state.CancelJob{JobID: in.ID, By: auth.Caller(ctx).Name, At: s.Clock().UTC()}); err != nil {
 			return nil, err
 		}
 		s.relay.forget(in.ID)
 	}
-	d, err = s.deployment(s.view(ctx), in.ID)
+	d, err = s.deployments(s.view(ctx)).Get(in.ID)
 	return &one[api.Deployment]{d}, err
 }
 
@@ -239,14 +139,12 @@ func (s *Server) chat(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	id := r.PathValue("id")
-	d, err := s.deployment(s.view(r.Context()), id)
+	d, err := s.deployments(s.view(r.Context())).Get(id)
 	if err != nil {
 		return err
 	}
-	if d.State == api.DeploymentStopped || d.State == api.DeploymentFailed {
-		p := problem.Conflict("deployment %s is %s: %s", id, d.State, d.Reason)
-		p.Hint = "create it again with POST /api/v1/deployments"
-		return p
+	if !catalog.Active(d) {
+		return problem.Conflict("deployment %s is %s: %s", id, d.State, d.Reason).WithHint("create it again with POST /api/v1/deployments")
 	}
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
@@ -259,7 +157,7 @@ func (s *Server) chat(w http.ResponseWriter, r *http.Request) error {
 	defer cancel()
 	out, err := s.exchange(ctx, id, body)
 	if errors.Is(err, errNotReady) {
-		d, _ := s.deployment(s.view(ctx), id)
+		d, _ := s.deployments(s.view(ctx)).Get(id)
 		return problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "deployment %s is still starting: %s", id, d.Reason)
 	}
 	if err != nil {

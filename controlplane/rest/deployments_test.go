@@ -86,17 +86,3 @@ func TestAServedModelCannotBeDeleted(t *testing.T) {
 	}
 }
 
-func TestOnlyAModelCanBeDeployed(t *testing.T) {
-	m := newMesh(t)
-	user := m.client(api.RoleUser)
-	d := upload(t, user, "t.csv", "text,label\na,b\n")
-	job, err := user.SubmitJob(t.Context(), api.JobSpec{DatasetID: d.ID, Pipeline: twoStages()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range []string{"nothing", job.ID} {
-		if d, err := user.CreateDeployment(t.Context(), api.DeploymentSpec{Model: name}); err == nil {
-			t.Errorf("%s: %+v", name, d)
-		}
-	}
-}

@@ -9,9 +9,8 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/controlplane/catalog"
 	"github.com/tunemesh/tunemesh/controlplane/problem"
-	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
 func jobFileOperation() huma.Operation {
@@ -41,7 +40,7 @@ func (s *Server) serveJobFile(w http.ResponseWriter, r *http.Request) error {
 	if err := s.fresh(r.Context(), ReadParams{}); err != nil {
 		return err
 	}
-	file, err := findFile(s.view(r.Context()), r.PathValue("id"), r.PathValue("path"))
+	file, err := catalog.File(s.view(r.Context()), r.PathValue("id"), r.PathValue("path"))
 	if err != nil {
 		return err
 	}
@@ -79,32 +78,4 @@ func (w *idleTimeoutWriter) Write(b []byte) (int, error) {
 	_ = w.rc.SetWriteDeadline(time.Now().Add(uploadIdleTime))
 	defer func() { _ = w.rc.SetWriteDeadline(time.Time{}) }()
 	return w.ResponseWriter.Write(b)
-}
-
-// findFile returns a file of a job by its name, or by STAGE/NAME.
-func findFile(view state.View, job, name string) (api.Artifact, error) {
-	stages, err := view.Stages(job)
-	if err != nil {
-		return api.Artifact{}, err
-	}
-	var found []api.Artifact
-	var paths []string
-	for _, st := range stages {
-		for _, a := range st.Artifacts {
-			full := st.Name + "/" + a.Name
-			if full == name {
-				return a, nil
-			}
-			if a.Name == name {
-				found, paths = append(found, a), append(paths, full)
-			}
-		}
-	}
-	switch len(found) {
-	case 0:
-		return api.Artifact{}, problem.NotFound("job %s has no file %q", job, name)
-	case 1:
-		return found[0], nil
-	}
-	return api.Artifact{}, problem.Field("path", "is a file of several stages: choose from %s", strings.Join(paths, ", "))
 }

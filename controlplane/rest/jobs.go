@@ -9,35 +9,17 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/catalog"
 	"github.com/tunemesh/tunemesh/controlplane/problem"
-	"github.com/tunemesh/tunemesh/controlplane/secrets"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
-// detail returns a job with its stages, including what only the leader knows: why
-// stages wait, and whose node is disconnected.
 func (s *Server) detail(ctx context.Context, id string) (api.JobDetail, error) {
-	view := s.view(ctx)
-	job, err := view.Job(id)
-	if err != nil {
-		return api.JobDetail{}, err
-	}
-	stages, err := view.Stages(id)
-	if err != nil {
-		return api.JobDetail{}, err
-	}
-	for i := range stages {
-		switch st := &stages[i]; st.State {
-		case api.StageReady:
-			st.WaitReason = s.Dispatch.WaitReason(st.JobID, st.Name)
-		case api.StageRunning:
-			s.Dispatch.FillStage(st)
-		}
-	}
-	for i := range stages {
-		stages[i].Config = secrets.Hide(stages[i].Config)
-	}
-	return api.JobDetail{Job: secrets.HideInJob(job), Stages: stages}, nil
+	return catalog.Job(s.view(ctx), s.Dispatch, id)
+}
+
+func (s *Server) summarize(ctx context.Context, view state.View, j api.Job) api.JobSummary {
+	return catalog.Summary(view, s.Dispatch, j, func(st *api.Stage) *api.JobProgress { return s.running.of(ctx, s.Events, st) })
 }
 
 type getJobIn struct {
@@ -71,7 +53,7 @@ func (s *Server) hideData(ctx context.Context, job string, stages []api.Stage) {
 		return
 	}
 	for i := range stages {
-		stages[i].Output = withoutData(stages[i].Output)
+		stages[i].Output = catalog.WithoutData(stages[i].Output)
 	}
 }
 

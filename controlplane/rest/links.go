@@ -1,16 +1,14 @@
 package rest
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/artifacts"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/catalog"
 )
 
 // linkTime is how long presigned URLs for people are valid. The object store checks a URL when a
@@ -33,10 +31,6 @@ func (s *Server) limitLinks(next http.Handler) http.Handler {
 	})
 }
 
-// reports are the artifacts that everybody may read. All others may contain training data, or a
-// model that remembers it. metrics.json quotes test samples.
-var reports = []string{"training_curve.png", "training_log.json", "model_card.json"}
-
 // readsData reports whether the caller may read the training data of a job.
 func (s *Server) readsData(ctx context.Context, job string) bool {
 	_, err := s.viewAs(ctx, api.RoleUser).Job(job)
@@ -45,26 +39,5 @@ func (s *Server) readsData(ctx context.Context, job string) bool {
 
 // mayRead reports whether the caller may read the content of a job's artifact.
 func (s *Server) mayRead(ctx context.Context, job string, a api.Artifact) bool {
-	return s.readsData(ctx, job) || a.Bucket == api.BucketArtifacts && slices.Contains(reports, a.Name)
-}
-
-// withoutData returns a stage's output without the answers to test samples, which quote the dataset.
-func withoutData(output json.RawMessage) json.RawMessage {
-	const answers = "answers"
-	if !bytes.Contains(output, []byte(answers)) {
-		return output
-	}
-	var parts map[string]json.RawMessage
-	if json.Unmarshal(output, &parts) != nil {
-		return output // not an object, so not from the evaluation
-	}
-	for name, part := range parts {
-		var fields map[string]json.RawMessage
-		if json.Unmarshal(part, &fields) == nil && fields[answers] != nil {
-			delete(fields, answers)
-			parts[name], _ = json.Marshal(fields) // was JSON before
-		}
-	}
-	out, _ := json.Marshal(parts)
-	return out
+	return s.readsData(ctx, job) || catalog.Public(a)
 }

@@ -54,10 +54,6 @@ func (s *Server) changesModel(ctx context.Context, name string) bool {
 	return s.viewAs(ctx, api.RoleUser).Sees(workspace)
 }
 
-func sharedModel(name string) error {
-	return problem.Forbidden("model %s is shared by all workspaces: changing it requires the role admin", name)
-}
-
 type modelObjectsIn struct {
 	Name string `path:"name" maxLength:"256"`
 }

@@ -8,9 +8,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/controlplane/problem"
-	"github.com/tunemesh/tunemesh/controlplane/secrets"
-	"github.com/tunemesh/tunemesh/internal/results"
+	"github.com/tunemesh/tunemesh/controlplane/catalog"
 )
 
 // resultRoutes registers the routes that show what jobs found: curves, comparisons and files.
@@ -77,21 +75,5 @@ func (s *Server) compareJobs(ctx context.Context, in *comparisonIn) (*one[api.Co
 	if err := s.fresh(ctx, in.ReadParams); err != nil {
 		return nil, err
 	}
-	view := s.view(ctx)
-	var jobs []api.JobDetail
-	for i, id := range in.Jobs {
-		if slices.Contains(in.Jobs[:i], id) {
-			return nil, problem.Field("job", "names %s twice", id)
-		}
-		j, err := view.Job(id)
-		if err != nil {
-			return nil, err
-		}
-		stages, err := view.Stages(id)
-		if err != nil {
-			return nil, err
-		}
-		jobs = append(jobs, api.JobDetail{Job: secrets.HideInJob(j), Stages: stages})
-	}
-	return &one[api.Comparison]{results.Compare(jobs)}, nil
+	return respond(catalog.Compare(s.view(ctx), in.Jobs))
 }

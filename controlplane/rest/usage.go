@@ -1,15 +1,14 @@
 package rest
 
 import (
-	"cmp"
 	"context"
-	"slices"
 	"strconv"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/controlplane/catalog"
 	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/quota"
 )
@@ -84,36 +83,9 @@ func (s *Server) nodeLoad(ctx context.Context, in *nodeLoadIn) (*listOut[api.Loa
 	return listed(s.loads.since(in.ID, s.Clock().Add(-time.Duration(in.Minutes)*time.Minute))), nil
 }
 
-// failedItems limits the number of failures that a group lists.
-const failedItems = 100
-
 func (s *Server) failures(ctx context.Context, in *readIn) (*listOut[api.FailureGroup], error) {
 	if err := s.fresh(ctx, in.ReadParams); err != nil {
 		return nil, err
 	}
-	view := s.view(ctx)
-	letters := view.DeadLetters("")
-	slices.SortFunc(letters, func(a, b api.DeadLetter) int { return b.CreatedAt.Compare(a.CreatedAt) })
-	type cause struct{ code, class, kind string }
-	at := map[cause]int{}
-	var out []api.FailureGroup
-	for _, d := range letters {
-		job, _ := view.Job(d.JobID)
-		stage, _ := view.Stage(d.JobID, d.Stage)
-		node, _ := view.Node(d.NodeID)
-		c := cause{d.Error.Code, d.Error.Class, stage.Kind}
-		i, known := at[c]
-		if !known {
-			i, at[c] = len(out), len(out)
-			out = append(out, api.FailureGroup{Code: c.code, Class: c.class, Kind: c.kind, Message: d.Error.Message, Hint: d.Error.Hint, LastAt: d.CreatedAt})
-		}
-		g := &out[i]
-		g.Count++
-		g.FirstAt = d.CreatedAt
-		if len(g.Items) < failedItems {
-			g.Items = append(g.Items, api.FailedItem{JobID: d.JobID, JobName: job.Name, Stage: d.Stage, NodeID: d.NodeID, NodeName: node.Name, Message: d.Error.Message, At: d.CreatedAt})
-		}
-	}
-	slices.SortStableFunc(out, func(a, b api.FailureGroup) int { return cmp.Compare(b.Count, a.Count) })
-	return listed(out), nil
+	return listed(catalog.Failures(s.view(ctx))), nil
 }

@@ -77,7 +77,7 @@ var mayImport = map[string][]string{
 	"controlplane/events":    {"api"},
 	"controlplane/metrics":   {"api", "controlplane/state"},
 	"controlplane/quota":     {"api", "controlplane/artifacts", "controlplane/problem", "controlplane/state"},
-	"controlplane/catalog":   {"api", "controlplane/state"},
+	"controlplane/catalog":   {"api", "controlplane/problem", "controlplane/secrets", "controlplane/state", "internal/results"},
 	"controlplane/inspect":   {"api", "controlplane/problem", "controlplane/reader", "controlplane/state", "trainer/plan"},
 	"controlplane/planning":  {"api", "controlplane/catalog", "controlplane/problem", "controlplane/reader", "controlplane/secrets", "controlplane/state", "scheduler", "trainer/plan"},
 	"controlplane/problem":   {"api", "controlplane/shape"},
@@ -248,7 +248,7 @@ func TestAPIAndContractHaveNoDependencies(t *testing.T) {
 }
 
 // pure packages do no I/O and know no time and no chance: the same input gives the same result.
-var pure = []string{"controlplane/planning", "internal/assistant", "scheduler", "trainer/plan"}
+var pure = []string{"controlplane/catalog", "controlplane/planning", "internal/assistant", "scheduler", "trainer/plan"}
 
 func TestPurePackagesDoNoIO(t *testing.T) {
 	for _, p := range packages(t) {
