@@ -143,9 +143,6 @@ type listAuditIn struct {
 }
 
 func (s *Server) listAudit(ctx context.Context, in *listAuditIn) (*listOut[api.AuditEntry], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	q := audit.Query{Oldest: in.Sort == "seq", Limit: in.Limit, Actor: in.Actor, Action: in.Action, Object: in.Object}
 	sort := "-seq"
 	if q.Oldest {

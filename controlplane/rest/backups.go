@@ -55,9 +55,6 @@ var backupOrder = order[api.Backup]{id: func(b api.Backup) string { return b.Nam
 }}
 
 func (s *Server) listBackups(ctx context.Context, in *ListParams) (*one[api.Backups], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	all := s.Backups.List(ctx)
 	page, err := backupOrder.page(all.Items, *in)
 	if err != nil {
@@ -68,8 +65,7 @@ func (s *Server) listBackups(ctx context.Context, in *ListParams) (*one[api.Back
 }
 
 func (s *Server) makeBackup(ctx context.Context, _ *struct{}) (*one[api.Backup], error) {
-	b, err := s.Backups.Now(ctx)
-	return &one[api.Backup]{b}, err
+	return respond(s.Backups.Now(ctx))
 }
 
 type backupScheduleOut struct {
@@ -78,9 +74,6 @@ type backupScheduleOut struct {
 }
 
 func (s *Server) backupSchedule(ctx context.Context, in *readIn) (*backupScheduleOut, error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	return &backupScheduleOut{etag(s.view(ctx).Backups().ScheduleIndex), s.Backups.Status()}, nil
 }
 

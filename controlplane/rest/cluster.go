@@ -140,8 +140,7 @@ func (s *Server) departServer(ctx context.Context, in *departIn) (*done, error) 
 type admitIn struct{ Body api.AdmitRequest }
 
 func (s *Server) admitServer(ctx context.Context, in *admitIn) (*one[api.AdmitReply], error) {
-	reply, err := s.Cluster.Admit(ctx, auth.Caller(ctx), in.Body)
-	return &one[api.AdmitReply]{reply}, err
+	return respond(s.Cluster.Admit(ctx, auth.Caller(ctx), in.Body))
 }
 
 var serverOrder = order[api.Peer]{id: func(p api.Peer) string { return p.ID }, by: map[string]func(api.Peer) string{
@@ -155,9 +154,6 @@ type listServersIn struct {
 }
 
 func (s *Server) listServers(ctx context.Context, in *listServersIn) (*listOut[api.Peer], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	return serverOrder.page(only(s.Cluster.Peers(ctx), func(p api.Peer) bool { return in.Suffrage == "" || string(p.Suffrage) == in.Suffrage }), in.ListParams)
 }
 
@@ -172,15 +168,11 @@ func (s *Server) listGossip(ctx context.Context, _ *struct{}) (*one[api.Gossip],
 }
 
 func (s *Server) gossipKey(ctx context.Context, in *readIn) (*one[api.GossipKeyStatus], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	return &one[api.GossipKeyStatus]{s.Cluster.GossipKey()}, nil
 }
 
 func (s *Server) rotateGossipKey(ctx context.Context, _ *struct{}) (*one[api.GossipKeyStatus], error) {
-	status, err := s.Cluster.RotateGossipKey(ctx)
-	return &one[api.GossipKeyStatus]{status}, err
+	return respond(s.Cluster.RotateGossipKey(ctx))
 }
 
 type removeServerIn struct {
@@ -215,9 +207,6 @@ type settingsOut struct {
 }
 
 func (s *Server) clusterSettings(ctx context.Context, in *readIn) (*settingsOut, error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	settings, index := s.view(ctx).SettingsAt()
 	return &settingsOut{etag(index), settings}, nil
 }
@@ -253,9 +242,6 @@ type storesOut struct {
 }
 
 func (s *Server) stores(ctx context.Context, in *readIn) (*storesOut, error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	stores, index, err := s.view(ctx).StoresAt()
 	return &storesOut{etag(index), stores.WithoutSecrets()}, err
 }
@@ -277,9 +263,5 @@ func (s *Server) changeStores(ctx context.Context, in *storesIn) (*storesOut, er
 }
 
 func (s *Server) storeKeys(ctx context.Context, in *readIn) (*one[api.Stores], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
-	stores, err := s.Cluster.Stores()
-	return &one[api.Stores]{stores}, err
+	return respond(s.Cluster.Stores())
 }

@@ -148,18 +148,11 @@ type listDatasetsIn struct {
 }
 
 func (s *Server) listDatasets(ctx context.Context, in *listDatasetsIn) (*listOut[api.Dataset], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	return datasetOrder.page(only(s.view(ctx).Datasets(), func(d api.Dataset) bool {
 		return contains(d.Name, in.Name) && inWorkspace(d.Workspace, in.Workspace) && (in.Owner == "" || d.Owner.ID == in.Owner || d.Owner.Name == in.Owner) && (in.Format == "" || d.Format == in.Format)
 	}), in.ListParams)
 }
 
 func (s *Server) getDataset(ctx context.Context, in *readID) (*one[api.Dataset], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
-	d, err := s.view(ctx).Dataset(in.ID)
-	return &one[api.Dataset]{d}, err
+	return respond(s.view(ctx).Dataset(in.ID))
 }

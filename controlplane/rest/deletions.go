@@ -148,9 +148,6 @@ var garbageOrder = order[api.GarbageItem]{id: func(i api.GarbageItem) string { r
 }}
 
 func (s *Server) findGarbage(ctx context.Context, in *ListParams) (*one[api.Garbage], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	g, err := s.Garbage.Find(ctx)
 	if err != nil {
 		return nil, s.garbageFailed(err)

@@ -99,20 +99,13 @@ type listDeploymentsIn struct {
 }
 
 func (s *Server) listDeployments(ctx context.Context, in *listDeploymentsIn) (*listOut[api.Deployment], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	return deploymentOrder.page(only(s.deployments(s.view(ctx)).List(), func(d api.Deployment) bool {
 		return (in.Model == "" || d.Model == in.Model) && (len(in.State) == 0 || slices.Contains(in.State, string(d.State)))
 	}), in.ListParams)
 }
 
 func (s *Server) getDeployment(ctx context.Context, in *readID) (*one[api.Deployment], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
-	d, err := s.deployments(s.view(ctx)).Get(in.ID)
-	return &one[api.Deployment]{d}, err
+	return respond(s.deployments(s.view(ctx)).Get(in.ID))
 }
 
 func (s *Server) deleteDeployment(ctx context.Context, in *idIn) (*one[api.Deployment], error) {
@@ -129,8 +122,7 @@ func (s *Server) deleteDeployment(ctx context.Context, in *idIn) (*one[api.Deplo
 		}
 		s.relay.forget(in.ID)
 	}
-	d, err = s.deployments(s.view(ctx)).Get(in.ID)
-	return &one[api.Deployment]{d}, err
+	return respond(s.deployments(s.view(ctx)).Get(in.ID))
 }
 
 // chat passes a request to a deployment and streams its answer.

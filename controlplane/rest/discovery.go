@@ -24,9 +24,6 @@ type targetsOut struct {
 // discoverTargets lists the metrics endpoints of servers and approved nodes. An agent that serves
 // metrics only on its loopback interface is listed only if the whole mesh runs on one machine.
 func (s *Server) discoverTargets(ctx context.Context, in *readIn) (*targetsOut, error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	groups := []targetGroup{}
 	oneMachine := true
 	for _, server := range s.view(ctx).Servers() {

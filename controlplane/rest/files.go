@@ -8,9 +8,6 @@ import (
 
 // listModelFiles returns the files of a base model with presigned URLs.
 func (s *Server) listModelFiles(ctx context.Context, in *readName) (*one[api.ModelObjects], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	m, err := s.view(ctx).Model(in.Name)
 	if err != nil {
 		return nil, err
@@ -27,9 +24,6 @@ func (s *Server) listModelFiles(ctx context.Context, in *readName) (*one[api.Mod
 
 // getDatasetFile returns a dataset's file with a presigned URL.
 func (s *Server) getDatasetFile(ctx context.Context, in *readID) (*one[api.Artifact], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	d, err := s.view(ctx).Dataset(in.ID)
 	if err != nil {
 		return nil, err

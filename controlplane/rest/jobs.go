@@ -36,9 +36,6 @@ func (s *Server) getJob(ctx context.Context, in *getJobIn) (*one[api.JobDetail],
 			return nil, problem.Field("wait", "is %.100q, want a duration of at most 1m, such as 60s; repeat the request to wait longer", in.Wait)
 		}
 	}
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	if err := s.awaitEnd(ctx, in.ID, wait); err != nil {
 		return nil, err
 	}
@@ -114,9 +111,6 @@ func (s *Server) listJobs(ctx context.Context, in *listJobsIn) (*listOut[api.Job
 }
 
 func (s *Server) findJobs(ctx context.Context, in *listJobsIn) (*listOut[api.Job], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	filter := state.JobFilter{Workspace: in.Workspace, Owner: in.Owner, DatasetID: in.DatasetID, Model: in.Model, Name: in.Name}
 	for _, name := range in.State {
 		filter.States = append(filter.States, api.JobState(name))
@@ -194,8 +188,7 @@ func (s *Server) change(ctx context.Context, id string, c state.Command) (*one[a
 	if _, err := s.Raft.Apply(ctx, c); err != nil {
 		return nil, err
 	}
-	d, err := s.detail(ctx, id)
-	return &one[api.JobDetail]{d}, err
+	return respond(s.detail(ctx, id))
 }
 
 var stageOrder = order[api.Stage]{id: func(st api.Stage) string { return st.Name }, by: map[string]func(api.Stage) string{
@@ -210,9 +203,6 @@ type listStagesIn struct {
 }
 
 func (s *Server) listStages(ctx context.Context, in *listStagesIn) (*listOut[api.Stage], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	d, err := s.detail(ctx, in.ID)
 	if err != nil {
 		return nil, err
@@ -234,9 +224,6 @@ type inJobIn struct {
 }
 
 func (s *Server) listAttempts(ctx context.Context, in *inJobIn) (*listOut[api.Attempt], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	view := s.view(ctx)
 	if _, err := view.Job(in.ID); err != nil {
 		return nil, err
@@ -250,9 +237,6 @@ var artifactOrder = order[api.StageArtifact]{id: func(a api.StageArtifact) strin
 }}
 
 func (s *Server) listArtifacts(ctx context.Context, in *inJobIn) (*listOut[api.StageArtifact], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	stages, err := s.view(ctx).Stages(in.ID)
 	if err != nil {
 		return nil, err
@@ -291,9 +275,6 @@ func ofStage(stage string) func(api.DeadLetter) bool {
 }
 
 func (s *Server) listJobDeadLetters(ctx context.Context, in *inJobIn) (*listOut[api.DeadLetter], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	view := s.view(ctx)
 	if _, err := view.Job(in.ID); err != nil {
 		return nil, err
@@ -307,9 +288,6 @@ type deadLettersIn struct {
 }
 
 func (s *Server) listDeadLetters(ctx context.Context, in *deadLettersIn) (*listOut[api.DeadLetter], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	view := s.view(ctx)
 	return deadLetterOrder.page(s.withInput(ctx, view, only(view.DeadLetters(""), ofStage(in.Stage))), in.ListParams)
 }

@@ -24,9 +24,6 @@ type listNodesIn struct {
 }
 
 func (s *Server) listNodes(ctx context.Context, in *listNodesIn) (*listOut[api.Node], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	nodes := s.view(ctx).Nodes()
 	for i := range nodes {
 		s.Dispatch.FillNode(&nodes[i])
@@ -37,9 +34,6 @@ func (s *Server) listNodes(ctx context.Context, in *listNodesIn) (*listOut[api.N
 }
 
 func (s *Server) getNode(ctx context.Context, in *readID) (*one[api.Node], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	return s.node(ctx, in.ID)
 }
 

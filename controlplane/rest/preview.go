@@ -50,6 +50,5 @@ type checkIn struct {
 }
 
 func (s *Server) checkDataset(ctx context.Context, in *checkIn) (*one[api.DatasetCheck], error) {
-	out, err := s.inspector(ctx).Check(ctx, in.ID, in.Body)
-	return &one[api.DatasetCheck]{out}, err
+	return respond(s.inspector(ctx).Check(ctx, in.ID, in.Body))
 }

@@ -32,9 +32,6 @@ type metricsIn struct {
 }
 
 func (s *Server) getMetrics(ctx context.Context, in *metricsIn) (*listOut[api.Curve], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	names := distinct(in.Names)
 	if len(names) == 0 {
 		names = []string{"loss", "eval_loss"}
@@ -72,8 +69,5 @@ type comparisonIn struct {
 }
 
 func (s *Server) compareJobs(ctx context.Context, in *comparisonIn) (*one[api.Comparison], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	return respond(catalog.Compare(s.view(ctx), in.Jobs))
 }

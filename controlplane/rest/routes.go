@@ -127,6 +127,11 @@ func add[I, O any](s *Server, role api.Role, o huma.Operation, handle func(conte
 				return nil, s.asProblem(err)
 			}
 		}
+		if read, ok := any(in).(interface{ read() ReadParams }); ok {
+			if err := s.fresh(ctx, read.read()); err != nil {
+				return nil, s.asProblem(err)
+			}
+		}
 		out, err := handle(ctx, in)
 		if err != nil {
 			return nil, s.asProblem(err)
@@ -158,12 +163,14 @@ func (s *Server) rule(role api.Role, o *huma.Operation) {
 	}
 }
 
-// ReadParams are the parameters of every read. It is exported because huma ignores embedded types
-// that are not.
+// ReadParams are the parameters of every read. A handler whose input embeds them runs once the state is
+// recent enough. It is exported because huma ignores embedded types that are not.
 type ReadParams struct {
 	Stale string `query:"stale" doc:"let this server respond from its own state, which may be outdated; by default the leader responds" example:"true"`
 	Index uint64 `query:"index" doc:"wait until the state has reached this index, for example the index of your own write"`
 }
+
+func (p ReadParams) read() ReadParams { return p }
 
 type staleKey struct{}
 

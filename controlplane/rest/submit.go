@@ -39,8 +39,7 @@ func (s *Server) planJob(ctx context.Context, in *planIn) (*one[api.JobPlan], er
 	if err != nil {
 		return nil, err
 	}
-	out, err := p.Plan(ctx, in.Body)
-	return &one[api.JobPlan]{out}, err
+	return respond(p.Plan(ctx, in.Body))
 }
 
 // listSettings describes the settings that a job's config may have, for forms.

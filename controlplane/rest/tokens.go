@@ -79,9 +79,6 @@ type listTokensIn struct {
 }
 
 func (s *Server) listTokens(ctx context.Context, in *listTokensIn) (*listOut[api.Token], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	return tokenOrder.page(only(s.accounts.Tokens(auth.Caller(ctx)), func(t api.Token) bool {
 		return contains(t.Name, in.Name) && (in.Role == "" || string(t.Role) == in.Role)
 	}), in.ListParams)

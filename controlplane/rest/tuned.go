@@ -30,9 +30,6 @@ type listModelsIn struct {
 }
 
 func (s *Server) listModels(ctx context.Context, in *listModelsIn) (*listOut[api.Model], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	out, err := catalog.Models(s.view(ctx), in.Kind)
 	if err != nil {
 		return nil, err
@@ -43,8 +40,5 @@ func (s *Server) listModels(ctx context.Context, in *listModelsIn) (*listOut[api
 }
 
 func (s *Server) getModel(ctx context.Context, in *readName) (*one[api.Model], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	return respond(catalog.Model(s.view(ctx), in.Name))
 }

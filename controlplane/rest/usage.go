@@ -27,9 +27,6 @@ func (s *Server) usageRoutes() {
 
 // storage adds up the files by kind.
 func (s *Server) storage(ctx context.Context, in *readIn) (*listOut[api.StorageUse], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	return listed(quota.Use(s.view(ctx))), nil
 }
 
@@ -41,9 +38,6 @@ type nodeAttemptsIn struct {
 }
 
 func (s *Server) nodeAttempts(ctx context.Context, in *nodeAttemptsIn) (*listOut[api.NodeAttempt], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	before := uint64(0)
 	if in.Cursor != "" {
 		var err error
@@ -74,9 +68,6 @@ type nodeLoadIn struct {
 }
 
 func (s *Server) nodeLoad(ctx context.Context, in *nodeLoadIn) (*listOut[api.LoadSample], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	if _, err := s.view(ctx).Node(in.ID); err != nil {
 		return nil, err
 	}
@@ -84,8 +75,5 @@ func (s *Server) nodeLoad(ctx context.Context, in *nodeLoadIn) (*listOut[api.Loa
 }
 
 func (s *Server) failures(ctx context.Context, in *readIn) (*listOut[api.FailureGroup], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	return listed(catalog.Failures(s.view(ctx))), nil
 }

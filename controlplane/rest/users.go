@@ -53,18 +53,12 @@ type listUsersIn struct {
 }
 
 func (s *Server) listUsers(ctx context.Context, in *listUsersIn) (*listOut[api.User], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	return userOrder.page(only(s.accounts.Users(), func(u api.User) bool {
 		return contains(u.Name, in.Search) || contains(u.Email, in.Search)
 	}), in.ListParams)
 }
 
 func (s *Server) getUser(ctx context.Context, in *readID) (*one[api.User], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	return respond(s.accounts.User(in.ID))
 }
 

@@ -34,16 +34,10 @@ var workspaceOrder = order[api.WorkspaceInfo]{id: func(w api.WorkspaceInfo) stri
 }}
 
 func (s *Server) listWorkspaces(ctx context.Context, in *ListParams) (*listOut[api.WorkspaceInfo], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	return workspaceOrder.page(s.accounts.Workspaces(auth.Caller(ctx)), *in)
 }
 
 func (s *Server) getWorkspace(ctx context.Context, in *readName) (*one[api.WorkspaceInfo], error) {
-	if err := s.fresh(ctx, in.ReadParams); err != nil {
-		return nil, err
-	}
 	return respond(s.accounts.Workspace(auth.Caller(ctx), in.Name))
 }
 
