@@ -156,3 +156,14 @@ func (s *Server) listDatasets(ctx context.Context, in *listDatasetsIn) (*listOut
 func (s *Server) getDataset(ctx context.Context, in *readID) (*one[api.Dataset], error) {
 	return respond(s.view(ctx).Dataset(in.ID))
 }
+
+// getDatasetFile returns a dataset's file with a presigned URL.
+func (s *Server) getDatasetFile(ctx context.Context, in *readID) (*one[api.Artifact], error) {
+	d, err := s.view(ctx).Dataset(in.ID)
+	if err != nil {
+		return nil, err
+	}
+	out := api.Artifact{Name: d.Name, Size: d.Size, SHA256: d.SHA256, Bucket: api.BucketDatasets, Key: d.Key}
+	out.URL, err = s.Objects.PresignGet(ctx, out.Bucket, out.Key)
+	return &one[api.Artifact]{out}, err
+}

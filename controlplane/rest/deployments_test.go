@@ -85,4 +85,3 @@ func TestAServedModelCannotBeDeleted(t *testing.T) {
 		t.Errorf("deleting it afterwards: %v", err)
 	}
 }
-
