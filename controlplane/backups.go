@@ -13,6 +13,6 @@ func (s *Server) openBackups() {
 			ring, err := s.keyring()
 			return ring.BackupKey(), err
 		},
-		Program: s.config.Version.Version, Failed: s.metrics.BackupFailed, Clock: clock(), Log: s.config.Log.With("component", "backup"),
+		Program: s.config.Version.Version, Failed: s.metrics.BackupFailed, Clock: clock(), Log: s.log("backup"),
 	}}
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/internal/failpoint"
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 // bootstrap forms one cluster from servers started with --bootstrap-expect N.
@@ -97,7 +98,8 @@ func (b *bootstrap) agree(r api.BootstrapRequest) error {
 	case !slices.ContainsFunc(r.Servers, func(s api.Server) bool { return s.ID == self.ID }) || len(r.Servers) != self.Expect:
 		return conflict("", "this server expects to be one of %d servers, the request names %d", self.Expect, len(r.Servers))
 	case b.promise.Coordinator != "" && b.promise.Coordinator != r.Coordinator:
-		return conflict("if that server is gone for good, remove "+b.path+" on this host and restart this server", "this server has already agreed to bootstrap with %s", b.promise.Coordinator)
+		return conflict("if that server is gone for good, remove "+b.path+" on this host and restart this server",
+			"this server has already agreed to bootstrap with %s", b.promise.Coordinator)
 	}
 	p := promise{Coordinator: r.Coordinator, Servers: r.Servers}
 	data, err := json.Marshal(p)
@@ -113,7 +115,7 @@ func (b *bootstrap) agree(r api.BootstrapRequest) error {
 
 // wait returns the voters of the new cluster if this server is to bootstrap it, or nil
 // if there is a cluster to join. It reports what it is waiting for.
-func (b *bootstrap) wait(ctx context.Context, join []string, p *peers, report func(string)) (voters []api.Server, err error) {
+func (b *bootstrap) await(ctx context.Context, join []string, p *peers, report func(string)) (voters []api.Server, err error) {
 	last, reported := "", time.Time{}
 	for {
 		voters, done, waiting := b.try(ctx, join, p)
@@ -124,23 +126,23 @@ func (b *bootstrap) wait(ctx context.Context, join []string, p *peers, report fu
 			last, reported = waiting, time.Now()
 			report(waiting)
 		}
-		if err := pause(ctx, 300*time.Millisecond); err != nil {
+		if err := wait.Sleep(ctx, 300*time.Millisecond); err != nil {
 			return nil, fmt.Errorf("controlplane: %s: %w", waiting, err)
 		}
 	}
 }
 
-// ask says hello to all known addresses at once. It returns the servers found, by id,
-// and the addresses that did not answer.
-func (b *bootstrap) ask(ctx context.Context, join []string, p *peers) (answers map[string]api.ServerHello, silent []string) {
+// greet says hello to all known addresses at once. It returns the servers found, by id,
+// and the addresses that did not respond.
+func (b *bootstrap) greet(ctx context.Context, join []string, p *peers) (found map[string]api.ServerHello, silent []string) {
 	self := b.self()
 	b.mu.Lock()
 	self.Bootstrap = b.promise.Coordinator
 	addresses := slices.Clone(join)
-	answers = map[string]api.ServerHello{}
+	found = map[string]api.ServerHello{}
 	for id, h := range b.heard {
 		if time.Since(h.at) < heardFor {
-			answers[id] = h.hello
+			found[id] = h.hello
 			addresses = append(addresses, h.hello.URL)
 		}
 	}
@@ -148,10 +150,10 @@ func (b *bootstrap) ask(ctx context.Context, join []string, p *peers) (answers m
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	var mu sync.Mutex
-	var asking sync.WaitGroup
+	var greeting sync.WaitGroup
 	slices.Sort(addresses)
 	for _, address := range slices.Compact(addresses) {
-		asking.Go(func() {
+		greeting.Go(func() {
 			var reply api.HelloReply
 			err := p.call(ctx, http.MethodPost, address, "/peer/v1/hello", self, &reply)
 			mu.Lock()
@@ -162,14 +164,14 @@ func (b *bootstrap) ask(ctx context.Context, join []string, p *peers) (answers m
 			}
 			for _, h := range append(reply.Others, reply.ServerHello) {
 				if h.ID != self.ID {
-					answers[h.ID] = h
+					found[h.ID] = h
 				}
 			}
 		})
 	}
-	asking.Wait()
+	greeting.Wait()
 	slices.Sort(silent)
-	return answers, silent
+	return found, silent
 }
 
 // try makes one attempt. done is true when this server knows what to do: bootstrap with
@@ -177,11 +179,11 @@ func (b *bootstrap) ask(ctx context.Context, join []string, p *peers) (answers m
 // missing.
 func (b *bootstrap) try(ctx context.Context, join []string, p *peers) (voters []api.Server, done bool, waiting string) {
 	self := b.self()
-	answers, silent := b.ask(ctx, join, p)
+	found, silent := b.greet(ctx, join, p)
 	set := []api.Server{self.Server}
 	var others []string
-	for _, id := range slices.Sorted(maps.Keys(answers)) {
-		h := answers[id]
+	for _, id := range slices.Sorted(maps.Keys(found)) {
+		h := found[id]
 		switch {
 		case h.HasState:
 			return nil, true, ""
@@ -194,11 +196,11 @@ func (b *bootstrap) try(ctx context.Context, join []string, p *peers) (voters []
 	slices.SortFunc(set, func(a, b api.Server) int { return strings.Compare(a.ID, b.ID) })
 	switch {
 	case self.Expect == 0:
-		return nil, false, fmt.Sprintf("waiting for a cluster to join; no answer from %s", strings.Join(silent, ", "))
+		return nil, false, fmt.Sprintf("waiting for a cluster to join; no response from %s", strings.Join(silent, ", "))
 	case len(set) < self.Expect:
 		waiting = fmt.Sprintf("waiting for %d of %d servers to bootstrap a cluster", self.Expect-len(set), self.Expect)
 		if len(silent) > 0 {
-			waiting += "; no answer from " + strings.Join(silent, ", ")
+			waiting += "; no response from " + strings.Join(silent, ", ")
 		}
 		if len(others) > 0 {
 			waiting += "; " + strings.Join(others, "; ")
@@ -209,7 +211,8 @@ func (b *bootstrap) try(ctx context.Context, join []string, p *peers) (voters []
 		for _, s := range set {
 			names = append(names, s.Name+" ("+s.ID+")")
 		}
-		return nil, false, fmt.Sprintf("%d servers want to bootstrap a cluster of %d: stop those that do not belong to it: %s", len(set), self.Expect, strings.Join(names, ", "))
+		return nil, false, fmt.Sprintf("%d servers want to bootstrap a cluster of %d: stop those that do not belong to it: %s",
+			len(set), self.Expect, strings.Join(names, ", "))
 	case set[0].ID != self.ID:
 		return nil, false, fmt.Sprintf("waiting for %s (%s) to bootstrap the cluster", set[0].Name, set[0].ID)
 	}
@@ -226,61 +229,4 @@ func (b *bootstrap) try(ctx context.Context, join []string, p *peers) (voters []
 		return nil, false, "cannot bootstrap the cluster: " + err.Error()
 	}
 	return set, true, ""
-}
-
-// waitingHandler serves the API until this server has a cluster: it answers other
-// servers, and tells everyone else what the server is waiting for.
-func (b *bootstrap) waitingHandler(isPeer func(string) bool, why func() string) http.Handler {
-	mux := http.NewServeMux()
-	answer := func(w http.ResponseWriter, status int, v any) {
-		w.Header().Set("Content-Type", "application/json")
-		if p, ok := v.(*api.Problem); ok {
-			w.Header().Set("Content-Type", "application/problem+json")
-			if p.Status == http.StatusServiceUnavailable {
-				w.Header().Set("Retry-After", "1")
-			}
-		}
-		w.WriteHeader(status)
-		_ = json.NewEncoder(w).Encode(v)
-	}
-	// read decodes a request of another server, or answers with the problem.
-	read := func(w http.ResponseWriter, r *http.Request, in any) bool {
-		if !isPeer(r.Header.Get(api.PeerHeader)) {
-			answer(w, http.StatusForbidden, &api.Problem{Type: api.ProblemForbidden, Status: http.StatusForbidden, Title: "Forbidden", Detail: "only servers of the cluster may call this: do both have the same cluster secret?"})
-			return false
-		}
-		if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 1<<20)).Decode(in); err != nil {
-			answer(w, http.StatusBadRequest, &api.Problem{Type: api.ProblemInvalid, Status: http.StatusBadRequest, Title: "Bad Request", Detail: err.Error()})
-			return false
-		}
-		return true
-	}
-	mux.HandleFunc("POST /peer/v1/hello", func(w http.ResponseWriter, r *http.Request) {
-		var in api.ServerHello
-		if read(w, r, &in) {
-			answer(w, http.StatusOK, b.hello(in))
-		}
-	})
-	mux.HandleFunc("POST /peer/v1/bootstrap", func(w http.ResponseWriter, r *http.Request) {
-		var in api.BootstrapRequest
-		if !read(w, r, &in) {
-			return
-		}
-		var p *api.Problem
-		switch err := b.agree(in); {
-		case err == nil:
-			w.WriteHeader(http.StatusNoContent)
-		case errors.As(err, &p):
-			answer(w, p.Status, p)
-		default:
-			answer(w, http.StatusInternalServerError, &api.Problem{Status: http.StatusInternalServerError, Title: "Internal Server Error", Detail: err.Error()})
-		}
-	})
-	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) {
-		answer(w, http.StatusOK, map[string]string{"status": "ok"})
-	})
-	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
-		answer(w, http.StatusServiceUnavailable, &api.Problem{Type: api.ProblemNotLeader, Status: http.StatusServiceUnavailable, Title: "Service Unavailable", Detail: why()})
-	})
-	return mux
 }

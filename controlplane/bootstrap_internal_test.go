@@ -168,7 +168,7 @@ func TestServersThatFindEachOtherBootstrapOneCluster(t *testing.T) {
 		h.hello.URL = s.URL
 		return h, s.URL
 	}
-	p := newPeers(nil, func() string { return secret })
+	p := newPeers(nil, secret)
 	defer p.close()
 	var all []*waitingServer
 	var addresses []string
@@ -180,9 +180,9 @@ func TestServersThatFindEachOtherBootstrapOneCluster(t *testing.T) {
 	defer cancel()
 
 	// Servers do not answer a caller without the secret.
-	wrong := newPeers(nil, func() string { return "guess" })
+	wrong := newPeers(nil, "guess")
 	defer wrong.close()
-	if _, silent := all[0].ask(ctx, addresses[1:], wrong); len(silent) != 2 {
+	if _, silent := all[0].greet(ctx, addresses[1:], wrong); len(silent) != 2 {
 		t.Errorf("a caller with the wrong secret got an answer; silent: %v", silent)
 	}
 

@@ -3,7 +3,6 @@ package controlplane
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"strings"
 	"sync"
@@ -13,7 +12,6 @@ import (
 	"github.com/tunemesh/tunemesh/controlplane/consensus"
 	"github.com/tunemesh/tunemesh/controlplane/rest"
 	"github.com/tunemesh/tunemesh/controlplane/state"
-	"github.com/tunemesh/tunemesh/controlplane/trust"
 )
 
 // cluster implements the endpoints under /api/v1/cluster. While this server leads, it also watches the
@@ -29,11 +27,11 @@ type cluster struct {
 
 var _ rest.Cluster = (*cluster)(nil)
 
-// probe is the result of asking another server for its state.
+// probe is what another server last said about its state.
 type probe struct {
 	reachable bool
 	applied   uint64
-	// at is when the server last answered, or when this leader first asked in vain.
+	// at is when the server last responded, or when this leader first failed to reach it.
 	at time.Time
 	// upToDate counts the probes in a row in which the server had caught up.
 	upToDate int
@@ -50,14 +48,29 @@ const (
 	probesToVote = 2
 )
 
-func conflict(hint, format string, args ...any) error {
-	return &api.Problem{Type: api.ProblemConflict, Status: http.StatusConflict, Title: http.StatusText(http.StatusConflict), Detail: fmt.Sprintf(format, args...), Hint: hint}
-}
-
 // self describes this server to others.
 func (s *Server) self() api.Server {
 	return api.Server{ID: s.id, Name: s.config.Name, RaftAddress: s.raftAddress, URL: s.url, GossipAddress: s.gossipAddress,
 		Version: s.config.Version.Version, Protocol: api.ProtocolVersion, Replica: s.config.Replica}
+}
+
+// rowOf converts a server to its record in the state.
+func rowOf(s api.Server) state.Server {
+	return state.Server{ID: s.ID, Name: s.Name, RaftAddress: s.RaftAddress, HTTPAddress: s.URL, GossipAddress: s.GossipAddress,
+		Version: s.Version, Protocol: s.Protocol, Replica: s.Replica}
+}
+
+// member describes a member of Raft, with what the state knows about it, which may be nothing.
+func member(store *state.Store, m consensus.Member) api.Server {
+	known, _ := store.Server(m.ID)
+	return api.Server{ID: m.ID, Name: known.Name, RaftAddress: m.Address, URL: known.HTTPAddress, GossipAddress: known.GossipAddress,
+		Version: known.Version, Protocol: known.Protocol, Replica: known.Replica}
+}
+
+// runs reports whether a member responds.
+func (c *cluster) runs(ctx context.Context, s api.Server) bool {
+	_, ok := c.s.peers.probe(ctx, c.s.self(), s.URL, s.ID)
+	return ok
 }
 
 // Hello implements rest.Cluster.
@@ -77,13 +90,10 @@ func (c *cluster) IsPeer(secret string) bool { return c.s.isPeer(secret) }
 func (c *cluster) Pin() []byte { return c.s.creds.pin() }
 
 // find returns the member with this id, or with this name if only one has it.
-func (c *cluster) find(who string) (state.Server, error) {
-	var named []state.Server
+func (c *cluster) find(who string) (api.Server, error) {
+	var named []api.Server
 	for _, m := range c.s.raft.Members() {
-		known, err := c.s.raft.Store().Server(m.ID)
-		if err != nil {
-			known = state.Server{ID: m.ID, RaftAddress: m.Address}
-		}
+		known := member(c.s.raft.Store(), m)
 		if m.ID == who {
 			return known, nil
 		}
@@ -95,9 +105,10 @@ func (c *cluster) find(who string) (state.Server, error) {
 	case 1:
 		return named[0], nil
 	case 0:
-		return state.Server{}, &api.Problem{Type: api.ProblemNotFound, Status: http.StatusNotFound, Title: "Not Found", Detail: fmt.Sprintf("there is no server %q", who), Hint: "list the servers with: tunemesh cluster peers"}
+		missing := refusal(http.StatusNotFound, api.ProblemNotFound, "there is no server %q", who)
+		return api.Server{}, withHint(missing, "list the servers with: tunemesh cluster peers")
 	}
-	return state.Server{}, conflict("use its id instead", "%d servers are called %q", len(named), who)
+	return api.Server{}, conflict("use its id instead", "%d servers are called %q", len(named), who)
 }
 
 // Peers lists the members as the leader sees them.
@@ -107,10 +118,7 @@ func (c *cluster) Peers(context.Context) []api.Peer {
 	leader, mine := c.s.raft.LeaderID(), c.s.raft.Applied()
 	var out []api.Peer
 	for _, m := range c.s.raft.Members() {
-		p := api.Peer{Server: api.Server{ID: m.ID, RaftAddress: m.Address}, Suffrage: api.Nonvoter, Leader: m.ID == leader}
-		if known, err := c.s.raft.Store().Server(m.ID); err == nil {
-			p.Server = api.Server{ID: m.ID, Name: known.Name, RaftAddress: m.Address, URL: known.HTTPAddress, GossipAddress: known.GossipAddress, Version: known.Version, Protocol: known.Protocol, Replica: known.Replica}
-		}
+		p := api.Peer{Server: member(c.s.raft.Store(), m), Suffrage: api.Nonvoter, Leader: m.ID == leader}
 		if m.Voter {
 			p.Suffrage = api.Voter
 		}
@@ -131,11 +139,11 @@ func (c *cluster) Peers(context.Context) []api.Peer {
 // member of the same name that is gone, so a server that lost its disk can come back.
 func (c *cluster) Join(ctx context.Context, r api.JoinRequest) error {
 	if r.ID == "" || r.Name == "" || r.RaftAddress == "" || r.URL == "" {
-		return &api.Problem{Type: api.ProblemInvalid, Status: http.StatusUnprocessableEntity, Title: "Unprocessable Entity", Detail: "id, name, raft_address and url are required"}
+		return invalid("", "id, name, raft_address and url are required")
 	}
 	c.change.Lock()
 	defer c.change.Unlock()
-	row := state.Server{ID: r.ID, Name: r.Name, RaftAddress: r.RaftAddress, HTTPAddress: r.URL, GossipAddress: r.GossipAddress, Version: r.Version, Protocol: r.Protocol, Replica: r.Replica}
+	row := rowOf(r.Server)
 	members := c.s.raft.Members()
 	for _, m := range members {
 		if m.ID == r.ID && m.Address == r.RaftAddress {
@@ -148,14 +156,15 @@ func (c *cluster) Join(ctx context.Context, r api.JoinRequest) error {
 		}
 	}
 	if r.HasState {
-		return conflict("to let it join as a new server, delete the folder raft and the file server.id in its data folder", "server %s (%s) was removed from this cluster", r.Name, r.ID)
+		return conflict("to let it join as a new server, delete the folder raft and the file server.id in its data folder",
+			"server %s (%s) was removed from this cluster", r.Name, r.ID)
 	}
 	for _, m := range members {
 		old, err := c.s.raft.Store().Server(m.ID)
 		if err != nil || old.Name != r.Name && m.Address != r.RaftAddress {
 			continue
 		}
-		if hello, err := c.ask(ctx, old.HTTPAddress); err == nil && hello.ID == old.ID {
+		if c.runs(ctx, member(c.s.raft.Store(), m)) {
 			return conflict("start the new server with another --name", "another server called %s is running at %s", old.Name, old.HTTPAddress)
 		}
 		c.s.config.Log.Info("a new server replaces one that is gone", "name", r.Name, "old", old.ID, "new", r.ID)
@@ -167,15 +176,6 @@ func (c *cluster) Join(ctx context.Context, r api.JoinRequest) error {
 	return c.s.raft.AddNonvoter(ctx, row)
 }
 
-// ask sends a hello to a server and returns its reply.
-func (c *cluster) ask(ctx context.Context, url string) (api.HelloReply, error) {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	var reply api.HelloReply
-	err := c.s.peers.call(ctx, http.MethodPost, url, "/peer/v1/hello", api.ServerHello{Server: c.s.self(), HasState: true}, &reply)
-	return reply, err
-}
-
 // Admit returns the cluster's credentials to a new server that has a join token.
 func (c *cluster) Admit(ctx context.Context, token api.Token, r api.AdmitRequest) (api.AdmitReply, error) {
 	ring, err := c.s.keyring()
@@ -185,7 +185,7 @@ func (c *cluster) Admit(ctx context.Context, token api.Token, r api.AdmitRequest
 	out := api.AdmitReply{Secret: ring.Peer, GossipKey: c.s.gossipKeys()[0]}
 	if !c.s.creds.plain {
 		if out.Certificate, err = ring.Sign(r.CSR, r.ID, time.Now()); err != nil {
-			return out, &api.Problem{Type: api.ProblemInvalid, Status: http.StatusUnprocessableEntity, Title: "Unprocessable Entity", Detail: err.Error()}
+			return out, invalid("", "%v", err)
 		}
 		out.CA = ring.CACert
 	}
@@ -230,10 +230,7 @@ func (c *cluster) Remove(ctx context.Context, who string, force bool) error {
 			continue
 		}
 		voters++
-		known, _ := c.s.raft.Store().Server(m.ID)
-		if m.ID == c.s.id {
-			up++
-		} else if hello, err := c.ask(ctx, known.HTTPAddress); err == nil && hello.ID == m.ID {
+		if known := member(c.s.raft.Store(), m); m.ID == c.s.id || c.runs(ctx, known) {
 			up++
 		} else {
 			down = append(down, known.Name)
@@ -243,7 +240,8 @@ func (c *cluster) Remove(ctx context.Context, who string, force bool) error {
 		return conflict("", "%s is the only voter, so it cannot be removed", target.Name)
 	}
 	if isVoter && up < voters/2+1 && !force {
-		return conflict("start the unreachable servers first, or use --force", "only %d of the %d remaining voters can be reached (not: %s): without a quorum the cluster would stop working", up, voters, strings.Join(down, ", "))
+		return conflict("start the unreachable servers first, or use --force",
+			"only %d of the %d remaining voters can be reached (not: %s): without a quorum the cluster would stop working", up, voters, strings.Join(down, ", "))
 	}
 	return c.remove(ctx, target.ID)
 }
@@ -291,68 +289,4 @@ func (c *cluster) Transfer(ctx context.Context, to string) error {
 		return conflict("check that another voter is up: tunemesh cluster peers", "cannot transfer the leadership: %v", err)
 	}
 	return nil
-}
-
-// Leave removes this server from the cluster and then calls OnLeft.
-func (c *cluster) Leave(ctx context.Context) error {
-	if err := c.s.Leave(ctx); err != nil {
-		return err
-	}
-	if f := c.s.config.OnLeft; f != nil {
-		f()
-	}
-	return nil
-}
-
-// Leave removes this server from the cluster. Close then renames its Raft log and credentials, so
-// that it can join again as a new server.
-func (s *Server) Leave(ctx context.Context) error {
-	if s.left.Load() {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
-	defer cancel()
-	voters, member := 0, false
-	for _, m := range s.raft.Members() {
-		member = member || m.ID == s.id
-		if m.Voter && m.ID != s.id {
-			voters++
-		}
-	}
-	if member && voters == 0 {
-		return conflict("stop it instead", "this server is the only voter, so it cannot leave the cluster")
-	}
-	request := map[string]string{"id": s.id}
-	var err error
-	for {
-		if s.raft.IsLeader() {
-			err = s.raft.TransferLeadership(ctx, "")
-		} else {
-			// Ask the other servers directly: this one may not know who leads.
-			for _, other := range s.raft.Store().Servers() {
-				if other.ID == s.id || other.Replica || other.HTTPAddress == "" {
-					continue
-				}
-				if err = s.peers.call(ctx, http.MethodPost, other.HTTPAddress, "/peer/v1/depart", request, nil); err == nil {
-					s.left.Store(true)
-					s.config.Log.Info("this server has left the cluster")
-					return nil
-				}
-			}
-		}
-		if pause(ctx, 300*time.Millisecond) != nil {
-			return fmt.Errorf("controlplane: leave the cluster: %w", errors.Join(err, ctx.Err()))
-		}
-	}
-}
-
-// keyring returns the cluster's keyring, from Raft or derived from the cluster secret.
-func (s *Server) keyring() (trust.Keyring, error) {
-	if k, err := s.raft.Store().Keyring(); err == nil {
-		return trust.OpenKeyring(k.CACert, k.CAKey, k.GossipKey, k.PeerSecret)
-	}
-	if s.creds.ring != nil {
-		return *s.creds.ring, nil
-	}
-	return trust.Keyring{}, errors.New("controlplane: this server does not have the cluster's keyring yet")
 }

@@ -113,14 +113,10 @@ type BundledModel struct {
 }
 
 func (c Config) withDefaults() Config {
-	if c.Log == nil {
-		c.Log = slog.Default()
-	}
-	if c.Name == "" {
-		if c.Name, _ = os.Hostname(); c.Name == "" {
-			c.Name = "server"
-		}
-	}
+	c.Log = cmp.Or(c.Log, slog.Default())
+	hostname, _ := os.Hostname()
+	c.Name = cmp.Or(c.Name, hostname, "server")
+	c.Events.KeepArchived = cmp.Or(c.Events.KeepArchived, time.Hour)
 	c.SweepInterval, c.SweepAge = cmp.Or(c.SweepInterval, time.Hour), cmp.Or(c.SweepAge, 24*time.Hour)
 	c.ForgetReplicas = cmp.Or(c.ForgetReplicas, 5*time.Minute)
 	if c.Expect == 1 {

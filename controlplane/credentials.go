@@ -18,6 +18,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/controlplane/trust"
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 // credentials authenticate a server. They come from the cluster secret, from a join token, or from
@@ -153,10 +154,9 @@ func (c *credentials) load() (joined bool, err error) {
 	if c.secret != nil {
 		return false, nil
 	}
-	if c.peer, err = readPrivate(c.path("peer.secret")); err != nil {
-		if errors.Is(err, fs.ErrNotExist) {
-			return false, nil
-		}
+	if c.peer, err = readPrivate(c.path("peer.secret")); errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	} else if err != nil {
 		return false, err
 	}
 	err = c.loadGossipKey()
@@ -207,19 +207,18 @@ func (s *Server) admit(ctx context.Context, c *credentials, hosts []string) erro
 		if reply, err = cp.Admit(ctx, request); err == nil {
 			break
 		}
-		var p *api.Problem
-		if errors.As(err, &p) && p.Status/100 == 4 && p.Status != http.StatusTooManyRequests {
+		if status := statusOf(err); status/100 == 4 && status != http.StatusTooManyRequests {
 			return fmt.Errorf("controlplane: the cluster refuses this server: %w", err)
 		}
-		s.config.Log.Warn("cannot reach the cluster to join it; retrying", "servers", servers, "err", err)
-		if err := pause(ctx, 2*time.Second); err != nil {
+		s.config.Log.Warn("cannot reach the cluster to join it; retrying", "servers", servers, "error", err)
+		if err := wait.Sleep(ctx, 2*time.Second); err != nil {
 			return err
 		}
 	}
 	c.peer, c.gossip, c.caCert = reply.Secret, reply.GossipKey, reply.CA
 	if key != nil {
 		if public, err := trust.PublicKey(reply.CA); err != nil || string(api.CAPin(public)) != string(token.CA) {
-			return errors.New("controlplane: the reply has a different CA than the join token: someone may be intercepting the connection")
+			return errors.New("controlplane: the response has a different CA than the join token: someone may be intercepting the connection")
 		}
 		cert, err := trust.Certificate(reply.Certificate, reply.CA, key)
 		if err != nil {
@@ -277,21 +276,14 @@ func (c *credentials) pin() []byte {
 	if c.plain {
 		return nil
 	}
-	public, err := trust.PublicKey(c.caCert)
+	return pinOf(c.caCert)
+}
+
+// pinOf returns the hash of the public key in a certificate, or nil if it is invalid.
+func pinOf(caCert []byte) []byte {
+	public, err := trust.PublicKey(caCert)
 	if err != nil {
 		return nil
 	}
 	return api.CAPin(public)
-}
-
-// pause waits for d, or returns ctx's error if ctx ends first.
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-t.C:
-		return nil
-	}
 }

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/events"
 	"github.com/tunemesh/tunemesh/controlplane/events/archive"
 	"github.com/tunemesh/tunemesh/controlplane/events/redis"
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 // EventsConfig limits how long events stay in the event log. It does not limit the archive.
@@ -26,13 +26,6 @@ type EventsConfig struct {
 	KeepArchived time.Duration
 }
 
-func (c EventsConfig) keepArchived() time.Duration {
-	if c.KeepArchived == 0 {
-		return time.Hour
-	}
-	return c.KeepArchived
-}
-
 // recorded returns the archived parts of a job that this server knows of.
 func (s *Server) recorded(job string) []api.EventArchive {
 	if s.raft == nil {
@@ -43,10 +36,11 @@ func (s *Server) recorded(job string) []api.EventArchive {
 
 // openEvents opens the event log.
 func (s *Server) openEvents(ctx context.Context) (err error) {
-	c, logger := s.config.Events, s.config.Log.With("component", "events")
+	c, logger := s.config.Events, s.log("events")
 	base := func(job string) events.Base { return events.BaseOf(s.recorded(job)) }
 	if s.stores.RedisURL != "" {
-		s.events, err = redis.Open(ctx, redis.Config{URL: s.stores.RedisURL, AllowRefusal: s.member, KeepBytes: c.KeepBytes, KeepFor: c.KeepFor, Base: base, Log: logger})
+		s.events, err = redis.Open(ctx, redis.Config{
+			URL: s.stores.RedisURL, AllowRefusal: s.member, KeepBytes: c.KeepBytes, KeepFor: c.KeepFor, Base: base, Log: logger})
 	} else {
 		s.events, err = events.OpenDisk(events.DiskConfig{
 			Dir: filepath.Join(s.config.Dir, "events"), KeepBytes: c.KeepBytes, KeepFor: c.KeepFor, Base: base, Log: logger})
@@ -72,34 +66,19 @@ func (s *Server) openArchive() error {
 	return nil
 }
 
-// keepEvents starts to delete archived events from this server's disk.
-func (s *Server) keepEvents() {
+// sweepEvents deletes archived events from the disk. It runs on every server, because one that no longer
+// leads still has the events that it received as leader.
+func (s *Server) sweepEvents(ctx context.Context) {
 	disk, ok := s.events.(*events.Disk)
 	if !ok {
 		return // Redis expires them itself
 	}
-	life, cancel := context.WithCancel(context.Background())
-	var sweeping sync.WaitGroup
-	sweeping.Go(func() { s.sweepEvents(life, disk) })
-	s.onClose(func() error { cancel(); sweeping.Wait(); return nil })
-}
-
-// sweepEvents runs on every server, because a server that no longer leads still has the events that
-// it received as leader.
-func (s *Server) sweepEvents(ctx context.Context, disk *events.Disk) {
-	idle := s.config.Events.keepArchived()
-	tick := time.NewTicker(min(max(idle/4, time.Second), time.Hour))
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	idle := s.config.Events.KeepArchived
+	for wait.Sleep(ctx, min(max(idle/4, time.Second), time.Hour)) == nil {
 		n, err := disk.Sweep(ctx, idle)
 		err = errors.Join(err, s.forgetDeletedJobs(ctx, disk))
 		if err != nil && ctx.Err() == nil {
-			s.config.Log.Warn("cannot delete archived events from disk", "err", err)
+			s.config.Log.Warn("cannot delete archived events from disk", "error", err)
 		}
 		if n > 0 {
 			s.config.Log.Info("deleted archived events from disk", "jobs", n)
@@ -117,7 +96,7 @@ func (a archiver) Archive(ctx context.Context, job string, recorded []api.EventA
 // Finish sets the expiry of the job's events in Redis. On disk, sweepEvents deletes them.
 func (a archiver) Finish(ctx context.Context, job string) error {
 	if log, ok := a.s.events.(*redis.Log); ok {
-		return log.Finish(ctx, job, a.s.config.Events.keepArchived())
+		return log.Finish(ctx, job, a.s.config.Events.KeepArchived)
 	}
 	return nil
 }

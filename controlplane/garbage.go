@@ -14,7 +14,7 @@ import (
 func (s *Server) openGarbage() garbage.Remover {
 	s.garbage = &garbage.Collector{
 		Raft: s.raft, Store: s.raft.Store(), Objects: s.objects, ModelAge: s.config.SweepAge,
-		Clock: clock(), Log: s.config.Log.With("component", "garbage"),
+		Clock: clock(), Log: s.log("garbage"),
 	}
 	return garbage.Remover{Objects: s.objects, ForgetEvents: s.forgetEvents}
 }

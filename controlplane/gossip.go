@@ -1,12 +1,10 @@
 package controlplane
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"net"
 	"strconv"
-	"sync"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/internal/mesh"
@@ -30,7 +28,7 @@ func (s *Server) openGossip(address string) error {
 	config := mesh.Config{
 		Name: s.id, BindAddr: host, BindPort: number, Key: s.creds.gossip,
 		Role: mesh.RoleServer, Peers: s.gossipMembers, Connections: s.accepted,
-		Logger: s.config.Log.With("component", "mesh"),
+		Logger: s.log("mesh"),
 	}
 	if ip := net.ParseIP(advertise); ip != nil && ip.String() != host {
 		config.AdvertiseAddr = ip.String()
@@ -39,10 +37,8 @@ func (s *Server) openGossip(address string) error {
 		return fmt.Errorf("%w (if another server runs on this machine, choose another --gossip-addr)", err)
 	}
 	s.gossipAddress = s.gossip.Addr()
-	life, cancel := context.WithCancel(context.Background())
-	var following sync.WaitGroup
-	following.Go(func() { s.followGossipKeys(life) })
-	s.onClose(func() error { cancel(); following.Wait(); return s.gossip.Close() })
+	s.onClose(s.gossip.Close)
+	s.background(s.followGossipKeys)
 	return nil
 }
 

@@ -10,11 +10,12 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/dispatch"
 	"github.com/tunemesh/tunemesh/controlplane/state"
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 // The gossip key is replaced in three steps, each a command in Raft: all members accept the new
 // key, then all encrypt with it, then all forget the old one. Between two steps, the leader waits
-// until the agents have heard of the last one in a heartbeat reply.
+// until the agents have heard of the last one in a heartbeat response.
 const (
 	// heartbeatsPerStep is how many heartbeats each node can send between two steps.
 	heartbeatsPerStep = 3
@@ -37,17 +38,17 @@ func (s *Server) gossipKeys() [][]byte {
 // next start.
 func (s *Server) followGossipKeys(life context.Context) {
 	have := [][]byte{s.creds.gossip}
-	for pause(life, keyPoll) == nil {
+	for wait.Sleep(life, keyPoll) == nil {
 		want := s.gossipKeys()
 		if slices.EqualFunc(have, want, slices.Equal[[]byte]) {
 			continue
 		}
 		if err := s.gossip.SetKeys(want); err != nil {
-			s.config.Log.Warn("cannot change the gossip keys", "err", err)
+			s.config.Log.Warn("cannot change the gossip keys", "error", err)
 			continue
 		}
 		if err := writePrivate(s.creds.path("gossip.key"), hex.EncodeToString(want[0])); err != nil {
-			s.config.Log.Warn("cannot save the gossip key; this server gets it again after a restart", "err", err)
+			s.config.Log.Warn("cannot save the gossip key; this server gets it again after a restart", "error", err)
 		}
 		have = want
 		s.config.Log.Info("the gossip keys have changed", "keys", len(want), "digest", digestOfKey(want[0]))

@@ -3,13 +3,86 @@ package controlplane
 import (
 	"context"
 	"errors"
-	"net/http"
 	"sync"
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
+
+// lead runs the leader's work whenever this server is the leader. With Bootstrap, it waits until
+// the mesh is ready.
+func (s *Server) lead(ctx context.Context) error {
+	life, cancel := context.WithCancel(context.Background())
+	ready := make(chan error, 1)
+	var leading sync.WaitGroup
+	leading.Go(func() { s.audit.Run(life) })
+	leading.Go(func() {
+		s.raft.WhileLeading(life, func(term context.Context) {
+			s.prepared.Store(false)
+			err := s.prepareMesh(term)
+			s.prepared.Store(err == nil)
+			if errors.Is(err, errObjectsUnavailable) {
+				s.config.Log.Warn("cannot store the base models yet; retrying", "error", err)
+				err = nil
+			}
+			select {
+			case ready <- err:
+			default:
+			}
+			if err != nil {
+				s.config.Log.Error("cannot prepare the mesh", "error", err)
+			}
+			leading.Go(func() { s.sweep(term) })
+			leading.Go(func() { s.cluster.leaderLoop(term) })
+			leading.Go(func() { s.audit.Archive(term) })
+			if !s.config.NoBackups {
+				leading.Go(func() { s.backups.Run(term) })
+			}
+			if err := s.dispatch.Run(term); err != nil && term.Err() == nil {
+				s.config.Log.Error("dispatch ended", "error", err)
+			}
+		})
+	})
+	s.onClose(func() error { cancel(); leading.Wait(); return nil })
+	if !s.config.Bootstrap || len(s.raft.Members()) > 1 {
+		return nil
+	}
+	select {
+	case err := <-ready:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(60 * time.Second):
+		return errors.New("controlplane: this server did not become the leader within a minute: its address may have changed, start it with the same --raft-addr (or --http-addr) as before")
+	}
+}
+
+// prepareMesh stores what jobs need: the addresses of the initial servers, their tokens, the
+// keyring and the base models.
+func (s *Server) prepareMesh(ctx context.Context) error {
+	for _, v := range s.voters {
+		if _, err := s.raft.Store().Server(v.ID); err == nil {
+			continue
+		}
+		if _, err := s.raft.Apply(ctx, state.UpsertServer{Server: v}); err != nil {
+			return err
+		}
+	}
+	if err := s.cluster.raiseVersion(ctx); err != nil {
+		return err
+	}
+	if err := s.ensureTokens(ctx); err != nil {
+		return err
+	}
+	if err := s.recordKeyring(ctx); err != nil {
+		return err
+	}
+	if err := s.recordStores(ctx); err != nil {
+		return err
+	}
+	return s.storeBaseModels(ctx)
+}
 
 // leaderLoop runs while this server leads. It probes the other servers, promotes nonvoters that
 // have caught up, removes read replicas that are gone, raises the protocol version once all servers
@@ -23,11 +96,11 @@ func (c *cluster) leaderLoop(term context.Context) {
 		c.promote(term)
 		c.forgetReplicas(term)
 		if err := c.raiseVersion(term); err != nil && term.Err() == nil {
-			c.s.config.Log.Debug("cannot raise the protocol version", "err", err)
+			c.s.config.Log.Debug("cannot raise the protocol version", "error", err)
 		}
 		c.removeFormerServers(term)
 		if err := keys.next(term, c.s, time.Now()); err != nil && term.Err() == nil {
-			c.s.config.Log.Warn("cannot continue the replacement of the gossip key; retrying", "err", err)
+			c.s.config.Log.Warn("cannot continue the replacement of the gossip key; retrying", "error", err)
 		}
 		if !c.s.prepared.Load() && term.Err() == nil {
 			if err := c.s.prepareMesh(term); err == nil {
@@ -42,6 +115,13 @@ func (c *cluster) leaderLoop(term context.Context) {
 	}
 }
 
+// probe returns the latest probe of a server.
+func (c *cluster) probe(id string) probe {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.probes[id]
+}
+
 func (c *cluster) probeServers(term context.Context) {
 	committed := c.s.raft.Committed()
 	var probing sync.WaitGroup
@@ -54,11 +134,9 @@ func (c *cluster) probeServers(term context.Context) {
 			continue
 		}
 		probing.Go(func() {
-			hello, err := c.ask(term, known.HTTPAddress)
-			now := probe{reachable: err == nil && hello.ID == m.ID, applied: hello.Applied, at: time.Now()}
-			c.mu.Lock()
-			before := c.probes[m.ID]
-			c.mu.Unlock()
+			applied, reachable := c.s.peers.probe(term, c.s.self(), known.HTTPAddress, m.ID)
+			now := probe{reachable: reachable, applied: applied, at: time.Now()}
+			before := c.probe(m.ID)
 			if !now.reachable && !before.at.IsZero() {
 				now.at = before.at
 			}
@@ -78,10 +156,7 @@ func (c *cluster) probeServers(term context.Context) {
 
 func (c *cluster) promote(term context.Context) {
 	for _, m := range c.s.raft.Members() {
-		c.mu.Lock()
-		upToDate := c.probes[m.ID].upToDate
-		c.mu.Unlock()
-		if m.Voter || upToDate < probesToVote {
+		if m.Voter || c.probe(m.ID).upToDate < probesToVote {
 			continue
 		}
 		c.change.Lock()
@@ -91,13 +166,10 @@ func (c *cluster) promote(term context.Context) {
 		}
 		c.change.Unlock()
 		if err != nil {
-			c.s.config.Log.Warn("cannot make a server a voter", "server", m.ID, "err", err)
-			continue
+			c.s.config.Log.Warn("cannot make a server a voter", "server", m.ID, "error", err)
+		} else if !known.Replica {
+			c.s.config.Log.Info("a server has caught up and is now a voter", "server", m.ID, "name", known.Name)
 		}
-		if known.Replica {
-			continue
-		}
-		c.s.config.Log.Info("a server has caught up and is now a voter", "server", m.ID, "name", known.Name)
 	}
 }
 
@@ -106,15 +178,13 @@ func (c *cluster) promote(term context.Context) {
 func (c *cluster) forgetReplicas(term context.Context) {
 	for _, m := range c.s.raft.Members() {
 		known, err := c.s.raft.Store().Server(m.ID)
-		c.mu.Lock()
-		last := c.probes[m.ID]
-		c.mu.Unlock()
+		last := c.probe(m.ID)
 		if err != nil || !known.Replica || last.reachable || last.at.IsZero() || time.Since(last.at) < c.s.config.ForgetReplicas {
 			continue
 		}
-		c.s.config.Log.Info("a read replica has not answered for long", "name", known.Name, "since", last.at)
+		c.s.config.Log.Info("a read replica has been silent for too long", "name", known.Name, "since", last.at)
 		if err := c.Depart(term, m.ID); err != nil && term.Err() == nil {
-			c.s.config.Log.Warn("cannot remove a read replica; retrying", "name", known.Name, "err", err)
+			c.s.config.Log.Warn("cannot remove a read replica; retrying", "name", known.Name, "error", err)
 		}
 	}
 }
@@ -155,71 +225,4 @@ func (c *cluster) removeFormerServers(term context.Context) {
 			}
 		}
 	}
-}
-
-// recordKeyring stores the keyring in Raft for servers that join later.
-func (s *Server) recordKeyring(ctx context.Context) error {
-	if _, err := s.raft.Store().Keyring(); err == nil {
-		return nil
-	}
-	if s.creds.ring == nil {
-		return errors.New("controlplane: the keyring is not recorded yet: no server with the cluster secret has been the leader")
-	}
-	r := s.creds.ring
-	_, err := s.raft.Apply(ctx, state.SetKeyring{Keyring: state.Keyring{CACert: r.CACert, CAKey: r.CAKey, GossipKey: r.Gossip, PeerSecret: r.Peer}})
-	return err
-}
-
-// announce tells the leader this server's addresses, which may change at every start. It retries
-// until the leader has accepted them.
-func (s *Server) announce(ctx context.Context, hadState bool) error {
-	for n := 0; ; n++ {
-		err := s.announceOnce(ctx, hadState)
-		if err == nil {
-			return nil
-		}
-		var p *api.Problem
-		if errors.As(err, &p) && p.Status == http.StatusConflict {
-			return err
-		}
-		if n == 10 {
-			s.config.Log.Warn("cannot join the cluster yet; retrying", "err", err)
-		}
-		if err := pause(ctx, 300*time.Millisecond); err != nil {
-			return err
-		}
-	}
-}
-
-func (s *Server) announceOnce(ctx context.Context, hadState bool) error {
-	request := api.JoinRequest{Server: s.self(), HasState: hadState}
-	if s.raft.IsLeader() {
-		return s.cluster.Join(ctx, request)
-	}
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	var addresses []string
-	if leader, ok := s.raft.LeaderHTTP(); ok {
-		addresses = append(addresses, leader)
-	}
-	for _, other := range s.raft.Store().Servers() {
-		if other.ID != s.id && !other.Replica && other.HTTPAddress != "" {
-			addresses = append(addresses, other.HTTPAddress)
-		}
-	}
-	addresses = append(addresses, s.config.Join...)
-	err := errors.New("controlplane: no other server is known: set --join")
-	for _, address := range addresses {
-		if s.peers.base(address) == s.url {
-			continue
-		}
-		if err = s.peers.call(ctx, http.MethodPost, address, "/peer/v1/join", request, nil); err == nil {
-			return nil
-		}
-		var p *api.Problem
-		if errors.As(err, &p) && p.Status == http.StatusConflict {
-			return err
-		}
-	}
-	return err
 }

@@ -5,16 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/tunemesh/tunemesh/controlplane/artifacts"
 	"github.com/tunemesh/tunemesh/controlplane/state"
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 // The server checks the object store every objectsInterval, and every objectsRetryInterval while
-// the store does not answer.
+// the store does not respond.
 const (
 	objectsInterval      = 5 * time.Second
 	objectsRetryInterval = time.Second
@@ -23,7 +23,7 @@ const (
 	objectsStartTimeout = 8 * time.Second
 )
 
-// objectWatch knows whether the object store answers. Without it, a server still works, but it
+// objectWatch knows whether the object store responds. Without it, a server still works, but it
 // places no stages and serves no files.
 type objectWatch struct{ reason atomic.Pointer[string] }
 
@@ -45,14 +45,14 @@ func (w *objectWatch) hold() string {
 	return ""
 }
 
-// openObjects connects to the object store. If the store does not answer, the server starts anyway
+// openObjects connects to the object store. If the store does not respond, the server starts anyway
 // and keeps trying. If it refuses the keys, openObjects fails.
 func (s *Server) openObjects(ctx context.Context) error {
 	target := objectStore(s.stores.S3)
 	if target.Endpoint == "" {
 		var err error
 		s.embedded, err = artifacts.StartEmbedded(ctx, artifacts.EmbeddedConfig{
-			Dir: filepath.Join(s.config.Dir, "s3"), Command: s.config.S3Child, Log: s.config.Log.With("component", "artifacts"),
+			Dir: filepath.Join(s.config.Dir, "s3"), Command: s.config.S3Child, Log: s.log("artifacts"),
 		})
 		if err != nil {
 			return err
@@ -75,12 +75,9 @@ func (s *Server) openObjects(ctx context.Context) error {
 		return fmt.Errorf("controlplane: the object store at %s refuses access: %w (check the keys and their permission to create and use buckets)", target.Endpoint, err)
 	case err != nil:
 		s.store.set(err.Error())
-		s.config.Log.Warn("the object store cannot be used; the server starts anyway, but jobs wait", "endpoint", target.Endpoint, "err", err)
+		s.config.Log.Warn("the object store cannot be used; the server starts anyway, but jobs wait", "endpoint", target.Endpoint, "error", err)
 	}
-	life, end := context.WithCancel(context.Background())
-	var watching sync.WaitGroup
-	watching.Go(func() { s.watchObjects(life, err == nil) })
-	s.onClose(func() error { end(); watching.Wait(); return nil })
+	s.background(func(life context.Context) { s.watchObjects(life, err == nil) })
 	return nil
 }
 
@@ -88,14 +85,12 @@ func (s *Server) openObjects(ctx context.Context) error {
 func (s *Server) watchObjects(life context.Context, prepared bool) {
 	failures := 0
 	for {
-		wait := objectsInterval
+		pause := objectsInterval
 		if s.store.why() != "" || failures > 0 {
-			wait = objectsRetryInterval
+			pause = objectsRetryInterval
 		}
-		select {
-		case <-life.Done():
+		if wait.Sleep(life, pause) != nil {
 			return
-		case <-time.After(wait):
 		}
 		err := s.checkObjects(life, &prepared)
 		switch {
@@ -105,12 +100,12 @@ func (s *Server) watchObjects(life context.Context, prepared bool) {
 			failures = 0
 			if s.store.why() != "" {
 				s.store.set("")
-				s.config.Log.Info("the object store answers again")
+				s.config.Log.Info("the object store responds again")
 			}
 		default:
 			// A single failure may be just a restart of the store.
 			if failures++; failures == 2 && s.store.why() == "" {
-				s.config.Log.Warn("the object store does not answer; jobs wait", "err", err)
+				s.config.Log.Warn("the object store does not respond; jobs wait", "error", err)
 			}
 			if failures > 1 {
 				s.store.set(err.Error())
@@ -132,7 +127,7 @@ func (s *Server) checkObjects(ctx context.Context, prepared *bool) error {
 
 // errObjectsUnavailable is returned when the object store cannot be reached. The leader loop tries
 // again.
-var errObjectsUnavailable = errors.New("controlplane: the object store does not answer")
+var errObjectsUnavailable = errors.New("controlplane: the object store does not respond")
 
 // storeBaseModels calls seedModels if the object store is available.
 func (s *Server) storeBaseModels(ctx context.Context) error {
@@ -150,7 +145,7 @@ func (s *Server) storeBaseModels(ctx context.Context) error {
 // sweep regularly deletes the remains of interrupted uploads from the object store.
 func (s *Server) sweep(term context.Context) {
 	for {
-		wait := s.config.SweepInterval
+		pause := s.config.SweepInterval
 		err := s.objects.Sweep(term, s.config.SweepAge)
 		if err == nil {
 			_, err = s.objects.SweepUploads(term, s.config.SweepAge, s.mayRun)
@@ -162,13 +157,11 @@ func (s *Server) sweep(term context.Context) {
 			_, err = s.garbage.Expire(term)
 		}
 		if err != nil && term.Err() == nil {
-			s.config.Log.Warn("cannot sweep the object store", "err", err)
-			wait = min(wait, time.Minute)
+			s.config.Log.Warn("cannot sweep the object store", "error", err)
+			pause = min(pause, time.Minute)
 		}
-		select {
-		case <-term.Done():
+		if wait.Sleep(term, pause) != nil {
 			return
-		case <-time.After(wait):
 		}
 	}
 }

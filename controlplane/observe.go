@@ -16,7 +16,7 @@ import (
 func (s *Server) openMetrics() (err error) {
 	s.registry = prometheus.NewRegistry()
 	c := metrics.Config{
-		Store: s.raft.Store(), Raft: s.raftMetrics, Gossip: s.gossipSeen,
+		Store: s.raft.Store(), Raft: s.raftMetrics, Gossip: s.gossipSeen, CertificateExpiry: s.creds.savedUntil,
 		FillNode: func(n *api.Node) { s.dispatch.FillNode(n) },
 		Objects: func(ctx context.Context, bucket string) (o metrics.Objects, err error) {
 			o.Count, o.Bytes, err = s.objects.Count(ctx, bucket)
@@ -30,9 +30,6 @@ func (s *Server) openMetrics() (err error) {
 			}
 			return use.Free, use.Total, true
 		},
-	}
-	if s.creds.identity != nil {
-		c.CertificateExpiry = s.creds.savedUntil
 	}
 	if log, ok := s.events.(*redis.Log); ok {
 		c.RedisClients = log.ConnectedClients
@@ -48,7 +45,7 @@ func (s *Server) raftMetrics() metrics.Raft {
 	stats := s.raft.Stats()
 	return metrics.Raft{
 		Leader: s.raft.IsLeader(), Ready: stats.Ready, HasLeader: stats.LeaderID != "", Term: stats.Term,
-		LastIndex: stats.LastIndex, Commit: stats.CommitIndex, Applied: stats.AppliedIndex, Voters: stats.Voters, Replicas: s.countReplicas(),
-		Contact: s.raft.LastContact(),
+		LastIndex: stats.LastIndex, Commit: stats.CommitIndex, Applied: stats.AppliedIndex, Voters: stats.Voters,
+		Replicas: s.countReplicas(), Contact: s.raft.LastContact(),
 	}
 }

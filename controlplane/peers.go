@@ -19,10 +19,10 @@ import (
 type peers struct {
 	http   *http.Client
 	scheme string
-	secret func() string
+	secret string
 }
 
-func newPeers(tlsConfig *tls.Config, secret func() string) *peers {
+func newPeers(tlsConfig *tls.Config, secret string) *peers {
 	p := &peers{scheme: "http", secret: secret}
 	if tlsConfig != nil {
 		p.scheme = "https"
@@ -45,7 +45,7 @@ func (p *peers) base(address string) string {
 	return p.scheme + "://" + address
 }
 
-// call sends in as JSON and decodes the reply into out. An error reply becomes an *api.Problem.
+// call sends in as JSON and decodes the response into out. An error response becomes an *api.Problem.
 func (p *peers) call(ctx context.Context, method, address, path string, in, out any) error {
 	var body io.Reader
 	if in != nil {
@@ -62,7 +62,7 @@ func (p *peers) call(ctx context.Context, method, address, path string, in, out 
 	if body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
-	req.Header.Set(api.PeerHeader, p.secret())
+	req.Header.Set(api.PeerHeader, p.secret)
 	resp, err := p.http.Do(req)
 	if err != nil {
 		return fmt.Errorf("controlplane: cannot reach the server at %s: %w", address, err)
@@ -70,7 +70,7 @@ func (p *peers) call(ctx context.Context, method, address, path string, in, out 
 	defer resp.Body.Close()
 	data, err := io.ReadAll(io.LimitReader(resp.Body, 4<<20))
 	if err != nil {
-		return fmt.Errorf("controlplane: reply of the server at %s: %w", address, err)
+		return fmt.Errorf("controlplane: response of the server at %s: %w", address, err)
 	}
 	if resp.StatusCode/100 != 2 {
 		problem := &api.Problem{}
@@ -84,9 +84,19 @@ func (p *peers) call(ctx context.Context, method, address, path string, in, out 
 		return nil
 	}
 	if err := json.Unmarshal(data, out); err != nil {
-		return fmt.Errorf("controlplane: reply of the server at %s: %w", address, err)
+		return fmt.Errorf("controlplane: response of the server at %s: %w", address, err)
 	}
 	return nil
+}
+
+// probe says hello to the server with this id. ok is false if it does not respond, or if another server has its
+// address by now.
+func (p *peers) probe(ctx context.Context, self api.Server, address, id string) (applied uint64, ok bool) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	var reply api.HelloReply
+	err := p.call(ctx, http.MethodPost, address, "/peer/v1/hello", api.ServerHello{Server: self, HasState: true}, &reply)
+	return reply.Applied, err == nil && reply.ID == id
 }
 
 func (p *peers) close() { p.http.CloseIdleConnections() }

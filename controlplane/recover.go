@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -23,8 +23,6 @@ import (
 type LostServer struct {
 	api.Server
 	Voter bool
-	// Answers is true if the server is running. The cluster must then not be recovered.
-	Answers bool
 }
 
 // Recovery is the result of Recover.
@@ -45,14 +43,13 @@ type Recovery struct {
 
 // Recover makes the server that owns a data folder the only voter of its cluster and keeps its
 // state. It is for clusters whose quorum is lost for good. The server must be stopped, and Recover
-// refuses if any other member answers. It copies the Raft folder first. If do is false, it only
+// refuses if any other member responds. It copies the Raft folder first. If do is false, it only
 // reports what it finds.
 func Recover(ctx context.Context, dir string, do bool, now time.Time) (out Recovery, err error) {
 	id, err := readPrivate(filepath.Join(dir, "server.id"))
-	if err != nil {
-		if errors.Is(err, fs.ErrNotExist) {
-			return out, fmt.Errorf("controlplane: %s is not the data folder of a server: it has no file server.id", dir)
-		}
+	if errors.Is(err, fs.ErrNotExist) {
+		return out, fmt.Errorf("controlplane: %s is not the data folder of a server: it has no file server.id", dir)
+	} else if err != nil {
 		return out, err
 	}
 	raft := filepath.Join(dir, "raft")
@@ -70,11 +67,17 @@ func Recover(ctx context.Context, dir string, do bool, now time.Time) (out Recov
 		return out, err
 	}
 	defer calls.close()
-	out.ask(ctx, calls)
-	for _, o := range out.Others {
-		if o.Answers {
-			return out, conflict("check `tunemesh cluster peers`; if that server is unusable, stop it for good first", "server %s still answers at %s: recover only if all other servers are gone", o.Name, o.URL)
+	running := make([]bool, len(out.Others))
+	var probing sync.WaitGroup
+	for i, o := range out.Others {
+		if o.URL != "" {
+			probing.Go(func() { _, running[i] = calls.probe(ctx, out.Self.Server, o.URL, o.ID) })
 		}
+	}
+	probing.Wait()
+	if i := slices.Index(running, true); i >= 0 {
+		return out, conflict("check `tunemesh cluster peers`; if that server is unusable, stop it for good first",
+			"server %s still responds at %s: recover only if all other servers are gone", out.Others[i].Name, out.Others[i].URL)
 	}
 	if !do {
 		return out, nil
@@ -98,10 +101,7 @@ func describe(offline *consensus.OfflineNode) (Recovery, error) {
 		return out, conflict("recover from the data folder of a current member", "server %s was removed from its cluster", offline.ID)
 	}
 	for _, m := range offline.Members {
-		l := LostServer{Server: api.Server{ID: m.ID, RaftAddress: m.Address}, Voter: m.Voter}
-		if known, err := offline.State.Server(m.ID); err == nil {
-			l.Name, l.URL, l.Version, l.Protocol = known.Name, known.HTTPAddress, known.Version, known.Protocol
-		}
+		l := LostServer{Server: member(offline.State, m), Voter: m.Voter}
 		if m.ID == offline.ID {
 			out.Self = l
 			continue
@@ -123,26 +123,6 @@ func describe(offline *consensus.OfflineNode) (Recovery, error) {
 	return out, err
 }
 
-// ask finds out which of the other servers answer.
-func (r *Recovery) ask(ctx context.Context, calls *peers) {
-	var asking sync.WaitGroup
-	for i := range r.Others {
-		o := &r.Others[i]
-		if o.URL == "" {
-			continue
-		}
-		asking.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-			defer cancel()
-			var reply api.HelloReply
-			// Another server may use the address by now, so compare the id.
-			err := calls.call(ctx, http.MethodPost, o.URL, "/peer/v1/hello", api.ServerHello{Server: r.Self.Server, HasState: true}, &reply)
-			o.Answers = err == nil && reply.ID == o.ID
-		})
-	}
-	asking.Wait()
-}
-
 // asPeer returns a client for other servers that uses the credentials in a data folder.
 func asPeer(dir string) (*peers, error) {
 	c := &credentials{dir: dir}
@@ -160,13 +140,13 @@ func asPeer(dir string) (*peers, error) {
 		c.peer = ring.Peer
 	}
 	if c.caCert == nil {
-		return newPeers(nil, func() string { return c.peer }), nil
+		return newPeers(nil, c.peer), nil
 	}
 	identity, err := trust.NewIdentity(c.caCert, nil)
 	if err != nil {
 		return nil, err
 	}
-	return newPeers(identity.Dialing(), func() string { return c.peer }), nil
+	return newPeers(identity.Dialing(), c.peer), nil
 }
 
 // copyFolder copies a folder and syncs each file. Only this user can read the copy, because the

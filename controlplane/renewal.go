@@ -3,10 +3,13 @@ package controlplane
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"log/slog"
 	"time"
 
+	"github.com/tunemesh/tunemesh/controlplane/state"
 	"github.com/tunemesh/tunemesh/controlplane/trust"
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 // renewEvery is how often a server checks whether its certificate must be renewed.
@@ -36,7 +39,7 @@ func (s *Server) signingKeyring() (trust.Keyring, error) {
 // left, or when the last one could not be saved.
 func (c *credentials) renewLoop(life context.Context, log *slog.Logger, issue func(now time.Time) (*tls.Certificate, error)) {
 	saved := true
-	for pause(life, renewEvery) == nil {
+	for wait.Sleep(life, renewEvery) == nil {
 		if saved && !trust.Due(c.identity.Current(), time.Now()) {
 			continue
 		}
@@ -47,7 +50,7 @@ func (c *credentials) renewLoop(life context.Context, log *slog.Logger, issue fu
 			saved = err == nil
 		}
 		if err != nil {
-			log.Warn("cannot renew this server's certificate; retrying", "err", err)
+			log.Warn("cannot renew this server's certificate; retrying", "error", err)
 			continue
 		}
 		log.Info("renewed this server's certificate", "until", cert.Leaf.NotAfter)
@@ -62,4 +65,29 @@ func (c *credentials) savedUntil() time.Time {
 		return c.identity.Current().Leaf.NotAfter
 	}
 	return saved.Leaf.NotAfter
+}
+
+// keyring returns the cluster's keyring, from Raft or derived from the cluster secret.
+func (s *Server) keyring() (trust.Keyring, error) {
+	if k, err := s.raft.Store().Keyring(); err == nil {
+		return trust.OpenKeyring(k.CACert, k.CAKey, k.GossipKey, k.PeerSecret)
+	}
+	if s.creds.ring != nil {
+		return *s.creds.ring, nil
+	}
+	return trust.Keyring{}, errors.New("controlplane: this server does not have the cluster's keyring yet")
+}
+
+// recordKeyring stores the keyring in Raft for servers that join later.
+func (s *Server) recordKeyring(ctx context.Context) error {
+	if _, err := s.raft.Store().Keyring(); err == nil {
+		return nil
+	}
+	if s.creds.ring == nil {
+		return errors.New("controlplane: the keyring is not recorded yet: no server with the cluster secret has been the leader")
+	}
+	r := s.creds.ring
+	ring := state.Keyring{CACert: r.CACert, CAKey: r.CAKey, GossipKey: r.Gossip, PeerSecret: r.Peer}
+	_, err := s.raft.Apply(ctx, state.SetKeyring{Keyring: ring})
+	return err
 }

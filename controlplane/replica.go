@@ -14,6 +14,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/consensus"
 	"github.com/tunemesh/tunemesh/controlplane/state"
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 // raftDir returns the folder of Raft's log. That of a read replica has another name, so a server that
@@ -25,7 +26,7 @@ func (s *Server) raftDir() string {
 	return filepath.Join(s.config.Dir, "raft")
 }
 
-// openReplica empties the log of a read replica. It needs nothing from its last run: the leader may have
+// openReplica empties the log of a read replica. It needs nothing from its last start: the leader may have
 // removed it meanwhile, and fetching the state takes about a second.
 func (s *Server) openReplica(votes bool) error {
 	if votes {
@@ -47,7 +48,7 @@ func (s *Server) catchUp(ctx context.Context) error {
 		if err == nil {
 			return nil
 		}
-		if pause(ctx, 300*time.Millisecond) != nil {
+		if wait.Sleep(ctx, 300*time.Millisecond) != nil {
 			return fmt.Errorf("controlplane: fetch the state from the leader: %w", err)
 		}
 	}
@@ -81,7 +82,7 @@ type follower struct {
 func (f *follower) ConsistentRead(ctx context.Context) error {
 	index, err := f.reads.join(ctx, func(ctx context.Context) (uint64, error) {
 		var reply api.ReadIndex
-		err := f.ask(ctx, http.MethodGet, "/peer/v1/read-index", nil, &reply)
+		err := f.callLeader(ctx, http.MethodGet, "/peer/v1/read-index", nil, &reply)
 		return reply.Index, err
 	})
 	if err != nil {
@@ -105,12 +106,12 @@ func (f *follower) Apply(ctx context.Context, c state.Command) (state.Result, er
 	defer cancel()
 	var reply api.Proposed
 	for {
-		err := f.ask(ctx, http.MethodPost, "/peer/v1/commands", api.Proposal{Entry: entry}, &reply)
+		err := f.callLeader(ctx, http.MethodPost, "/peer/v1/commands", api.Proposal{Entry: entry}, &reply)
 		if err == nil {
 			break
 		}
 		// Retry only if the command was certainly not proposed: during an election.
-		if !errors.Is(err, consensus.ErrNotLeader) || pause(ctx, 200*time.Millisecond) != nil {
+		if !errors.Is(err, consensus.ErrNotLeader) || wait.Sleep(ctx, 200*time.Millisecond) != nil {
 			return state.Result{}, err
 		}
 	}
@@ -119,12 +120,12 @@ func (f *follower) Apply(ctx context.Context, c state.Command) (state.Result, er
 
 // Memory implements rest.Leader.
 func (f *follower) Memory(ctx context.Context) (out api.LeaderMemory, err error) {
-	err = f.ask(ctx, http.MethodGet, "/peer/v1/memory", nil, &out)
+	err = f.callLeader(ctx, http.MethodGet, "/peer/v1/memory", nil, &out)
 	return out, err
 }
 
-// ask calls the leader. While this server does not know it yet, another one passes the call on.
-func (f *follower) ask(ctx context.Context, method, path string, in, out any) error {
+// callLeader sends a request to the leader. While this server does not know it yet, another one forwards it.
+func (f *follower) callLeader(ctx context.Context, method, path string, in, out any) error {
 	addresses := f.s.config.Join
 	if leader, ok := f.LeaderHTTP(); ok {
 		addresses = []string{leader}
@@ -152,7 +153,7 @@ func (f *follower) ask(ctx context.Context, method, path string, in, out any) er
 // followTime is how long a change may take from the leader to a read replica.
 const followTime = 5 * time.Second
 
-// rounds combines reads: all that begin while the leader answers one question share the next.
+// rounds combines reads: all that begin while the leader handles one request share the next.
 type rounds struct {
 	mu      sync.Mutex
 	next    *round
@@ -165,7 +166,7 @@ type round struct {
 	err   error
 }
 
-// roundTime limits a question to the leader. A new one is elected within two seconds.
+// roundTime limits a request to the leader. A new one is elected within two seconds.
 const roundTime = 3 * time.Second
 
 func (r *rounds) join(ctx context.Context, call func(context.Context) (uint64, error)) (uint64, error) {
@@ -178,7 +179,7 @@ func (r *rounds) join(ctx context.Context, call func(context.Context) (uint64, e
 			r.calling.Lock()
 			defer r.calling.Unlock()
 			r.mu.Lock()
-			r.next = nil // who comes now may have seen a later write
+			r.next = nil // later readers may have seen a later write
 			r.mu.Unlock()
 			limited, cancel := context.WithTimeout(context.Background(), roundTime)
 			defer cancel()

@@ -1,20 +1,17 @@
 package controlplane
 
 import (
+	"cmp"
 	"context"
-	"crypto/sha256"
-	"crypto/subtle"
-	"crypto/tls"
-	"encoding/hex"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -30,7 +27,6 @@ import (
 	"github.com/tunemesh/tunemesh/controlplane/metrics"
 	"github.com/tunemesh/tunemesh/controlplane/rest"
 	"github.com/tunemesh/tunemesh/controlplane/state"
-	"github.com/tunemesh/tunemesh/controlplane/trust"
 	"github.com/tunemesh/tunemesh/controlplane/wording"
 	"github.com/tunemesh/tunemesh/internal/connlimit"
 	"github.com/tunemesh/tunemesh/internal/mesh"
@@ -47,7 +43,7 @@ type Server struct {
 	member    bool                // whether stores are those of a cluster, not of the configuration
 	embedded  *artifacts.Embedded // nil if the user has an object store
 	objects   *artifacts.Store
-	store     objectWatch  // whether the object store answers
+	store     objectWatch  // whether the object store responds
 	events    events.Log   // the event log
 	archive   *archive.Log // the event log together with the archive
 	creds     *credentials
@@ -84,10 +80,10 @@ type Server struct {
 	close []func() error // called by Close in reverse order
 }
 
-// ErrInUse is the error of Open if another server runs on the same directory.
+// ErrInUse is the error of Open if another server runs on the same folder.
 var ErrInUse = consensus.ErrInUse
 
-// Open starts a server. It returns when the server is a member of its cluster and the API answers;
+// Open starts a server. It returns when the server is a member of its cluster and the API responds;
 // with Bootstrap, also when the mesh is ready for jobs. Until ctx ends, it waits for the other
 // initial servers or for a cluster to join.
 func Open(ctx context.Context, c Config) (s *Server, err error) {
@@ -131,9 +127,7 @@ func Open(ctx context.Context, c Config) (s *Server, err error) {
 	if c.Expect > 1 && !hasState && c.S3.Endpoint == "" {
 		return s, errors.New("controlplane: the servers of a cluster need an object store that all of them can reach: set --s3-endpoint")
 	}
-	if s.url = c.URL; s.url == "" {
-		s.url = s.scheme() + "://" + address
-	}
+	s.url = cmp.Or(c.URL, s.scheme()+"://"+address)
 	if err := s.openPort(ctx, s.accepted.Listen(listener), address); err != nil {
 		return s, err
 	}
@@ -153,14 +147,20 @@ func Open(ctx context.Context, c Config) (s *Server, err error) {
 	if err := s.findStores(ctx, !hasState && !c.Bootstrap && s.voters == nil); err != nil {
 		return s, err
 	}
-	if err := s.openStores(ctx); err != nil {
+	if err := s.openEvents(ctx); err != nil {
+		return s, err
+	}
+	if err := s.openObjects(ctx); err != nil {
+		return s, err
+	}
+	if err := s.openArchive(); err != nil {
 		return s, err
 	}
 	if err := s.openRaft(); err != nil {
 		return s, err
 	}
-	s.followStores()
-	s.keepEvents()
+	s.background(s.followStores)
+	s.background(s.sweepEvents)
 	if err := s.openRest(); err != nil {
 		return s, err
 	}
@@ -170,192 +170,11 @@ func Open(ctx context.Context, c Config) (s *Server, err error) {
 	return s, s.joinCluster(ctx, hasState || s.voters != nil || c.Bootstrap)
 }
 
-func (s *Server) scheme() string {
-	if s.config.PlainHTTP {
-		return "http"
-	}
-	return "https"
-}
-
-func (s *Server) isPeer(secret string) bool {
-	return s.creds.peer != "" && subtle.ConstantTimeCompare([]byte(secret), []byte(s.creds.peer)) == 1
-}
-
-// openPort loads this server's credentials and starts the API. At first, it only serves other
-// servers that are looking for their cluster.
-func (s *Server) openPort(ctx context.Context, listener net.Listener, address string) error {
-	host, _, err := net.SplitHostPort(address)
-	if err != nil {
-		return fmt.Errorf("controlplane: %w", err)
-	}
-	hosts := []string{host}
-	if h := hostOf(s.url); h != host {
-		hosts = append(hosts, h)
-	}
-	if s.creds, err = s.openCredentials(ctx, hosts); err != nil {
-		return err
-	}
-	serving, dialing, err := s.openListeners(listener, host, address)
-	if err != nil {
-		return err
-	}
-	life, cancel := context.WithCancel(context.Background())
-	var renewing sync.WaitGroup
-	renewing.Go(func() { s.renewCertificate(life, hosts) })
-	s.onClose(func() error { cancel(); renewing.Wait(); return nil })
-	s.peers = newPeers(dialing, func() string { return s.creds.peer })
-	s.onClose(func() error { s.peers.close(); return nil })
-	if s.bootstrap, err = openBootstrap(s.config.Dir, s.hello); err != nil {
-		return err
-	}
-	var why atomic.Pointer[string]
-	starting := "this server is starting"
-	why.Store(&starting)
-	s.waiting = func(text string) { why.Store(&text); s.config.Log.Info(text) }
-	s.front.set(s.bootstrap.waitingHandler(s.isPeer, func() string { return *why.Load() }))
-	s.serve(serving)
-	return nil
-}
-
-// openListeners returns the listener of the API and the TLS settings for other servers' APIs, and
-// sets those of Raft. With TLS, both share a port. Otherwise Raft has its own, which still admits
-// only servers of the cluster.
-func (s *Server) openListeners(listener net.Listener, host, address string) (serving net.Listener, dialing *tls.Config, err error) {
-	open := func(l net.Listener) *sharedPort {
-		port := newSharedPort(l, s.creds.identity, s.config.Log.With("component", "port"))
-		s.onClose(func() error { err := port.Close(); port.wait(); return err })
-		return port
-	}
-	if !s.creds.plain {
-		port := open(listener)
-		s.raftAddress, s.raftPort = address, port.raft
-		return port.http, s.creds.identity.Dialing(), nil
-	}
-	own, err := net.Listen("tcp", s.config.RaftAddr)
-	if err != nil {
-		return nil, nil, fmt.Errorf("controlplane: listen for Raft: %w (choose another --raft-addr)", err)
-	}
-	_, number, err := net.SplitHostPort(own.Addr().String())
-	if err != nil {
-		return nil, nil, fmt.Errorf("controlplane: %w", errors.Join(err, own.Close()))
-	}
-	port := open(s.accepted.Listen(own))
-	_ = port.http.Close() // there is no API on this port
-	s.raftAddress, s.raftPort = net.JoinHostPort(host, number), port.raft
-	return listener, nil, nil
-}
-
-// serve answers requests until the server is closed.
-func (s *Server) serve(listener net.Listener) {
-	server := rest.NewHTTPServer(s.knownHosts().Wrap(&s.front), s.config.Log.With("component", "rest"))
-	var serving sync.WaitGroup
-	serving.Go(func() {
-		if err := server.Serve(listener); err != nil && !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
-			s.config.Fatal(fmt.Errorf("controlplane: serve the API: %w", err))
-		}
-	})
-	s.stopServing = sync.OnceValue(func() error {
-		defer serving.Wait()
-		if s.rest != nil {
-			s.rest.Close()
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-		defer cancel()
-		if err := server.Shutdown(ctx); err != nil {
-			return server.Close() // some requests did not end in time
-		}
-		return nil
-	})
-	s.onClose(s.stopServing)
-}
-
-// knownHosts returns the names at which clients may reach this server. Other servers may use any,
-// because they know the secret that servers share.
-func (s *Server) knownHosts() rest.Hosts {
-	machine, _ := os.Hostname()
-	names := append([]string{trust.ServerName, machine, hostOf(s.url), hostOf(s.config.HTTPAddr), hostOf(s.config.Advertise)}, s.config.AllowedHosts...)
-	for _, address := range s.config.Join {
-		names = append(names, hostOf(address))
-	}
-	return rest.Hosts{Names: names, Setting: "--allowed-host", Trusted: func(r *http.Request) bool {
-		return s.isPeer(r.Header.Get(api.PeerHeader))
-	}}
-}
-
-// forwardKey derives the secret with which servers mark forwarded requests. Unlike the one that it is
-// derived from, it gives no access.
-func forwardKey(peer string) string {
-	sum := sha256.Sum256([]byte("tunemesh forwarded 1\n" + peer))
-	return hex.EncodeToString(sum[:])
-}
-
-// hello describes this server to others while it has no cluster.
-func (s *Server) hello() api.ServerHello {
-	h := api.ServerHello{Server: s.self(), Expect: s.config.Expect}
-	if s.opened.Load() {
-		h.HasState, h.Applied = true, s.raft.Applied()
-	}
-	return h
-}
-
-// findCluster waits until this server can bootstrap a cluster or join one. It sets s.voters if the
-// server bootstraps.
-func (s *Server) findCluster(ctx context.Context) error {
-	set, err := s.bootstrap.wait(ctx, s.config.Join, s.peers, s.waiting)
-	if err != nil || set == nil {
-		return err
-	}
-	for _, v := range set {
-		s.voters = append(s.voters, state.Server{ID: v.ID, Name: v.Name, RaftAddress: v.RaftAddress, HTTPAddress: v.URL, GossipAddress: v.GossipAddress, Version: v.Version, Protocol: v.Protocol})
-	}
-	s.config.Log.Info("bootstrapping a cluster", "servers", len(s.voters))
-	return nil
-}
-
-// joinCluster announces this server to the cluster. A new server waits until it is accepted. A
-// member does not wait, because its cluster may need it for a quorum.
-func (s *Server) joinCluster(ctx context.Context, member bool) error {
-	if !member {
-		s.waiting("waiting to join the cluster")
-		if err := s.announce(ctx, false); err != nil {
-			return fmt.Errorf("controlplane: join the cluster: %w", err)
-		}
-		s.config.Log.Info("this server has joined", "name", s.config.Name, "server", s.id)
-		if s.config.Replica {
-			return s.catchUp(ctx)
-		}
-		return nil
-	}
-	life, cancel := context.WithCancel(context.Background())
-	var announcing sync.WaitGroup
-	announcing.Go(func() {
-		if err := s.announce(life, true); err != nil && life.Err() == nil {
-			s.config.Fatal(err)
-		}
-	})
-	s.onClose(func() error { cancel(); announcing.Wait(); return nil })
-	return nil
-}
-
-// openStores opens the event log, the object store and the archive.
-func (s *Server) openStores(ctx context.Context) error {
-	err := s.openEvents(ctx)
-	if err != nil {
-		return err
-	}
-	if err := s.openObjects(ctx); err != nil {
-		return err
-	}
-	return s.openArchive()
-}
-
-func (s *Server) openRaft() error {
-	self := s.self()
-	var err error
+func (s *Server) openRaft() (err error) {
 	s.raft, err = consensus.Open(consensus.Config{
 		ID: s.id, Dir: s.raftDir(),
 		Layer: s.raftPort, Advertise: s.raftAddress, HTTPAddress: s.url,
-		Self:      state.Server{Name: self.Name, GossipAddress: self.GossipAddress, Version: self.Version, Protocol: self.Protocol, Replica: self.Replica},
+		Self:      rowOf(s.self()),
 		Bootstrap: s.config.Bootstrap, Voters: s.voters,
 		HeartbeatTimeout: s.config.ElectionTimeout,
 		Log:              s.config.Log, Fatal: s.config.Fatal,
@@ -370,10 +189,12 @@ func (s *Server) openRaft() error {
 	}
 	s.openBackups()
 	s.follow = &follower{Node: s.raft, s: s}
-	s.audit = audit.New(audit.Config{Raft: auditor{s.follow}, Store: s.raft.Store(), Objects: s.objects, Clock: clock(), Log: s.config.Log.With("component", "audit")})
+	s.audit = audit.New(audit.Config{
+		Raft: auditor{s.follow}, Store: s.raft.Store(), Objects: s.objects, Clock: clock(), Log: s.log("audit"),
+	})
 	s.dispatch = dispatch.New(dispatch.Config{
-		Raft: s.raft, Store: s.raft.Store(), Events: events.Projection{Log: s.archive}, Publisher: s.objects, Clock: clock(), Archiver: archiver{s}, Remover: s.openGarbage(), Observer: s.metrics, Hold: s.store.hold,
-		Log: s.config.Log.With("component", "dispatch"),
+		Raft: s.raft, Store: s.raft.Store(), Events: events.Projection{Log: s.archive}, Publisher: s.objects, Clock: clock(),
+		Archiver: archiver{s}, Remover: s.openGarbage(), Observer: s.metrics, Hold: s.store.hold, Log: s.log("dispatch"),
 	})
 	s.gossip.OnLost(s.dispatch.Suspect)
 	return nil
@@ -385,7 +206,7 @@ func (s *Server) openRest() (err error) {
 		Registry: s.registry, Prepared: s.prepared.Load, DefaultModel: s.config.DefaultModel, Version: s.config.Version, Gossip: s.gossipPeers, Reader: s.config.Reader,
 		RateLimits: true, ForwardKey: forwardKey(s.creds.peer),
 		PublicMetrics: s.config.PublicMetrics,
-		Log:           s.config.Log.With("component", "rest"),
+		Log:           s.log("rest"),
 	}
 	if s.config.Replica {
 		config.Raft, config.Leader, config.SharedEvents = s.follow, s.follow, s.stores.RedisURL != ""
@@ -394,7 +215,7 @@ func (s *Server) openRest() (err error) {
 		config.PeerTLS = s.creds.identity.Dialing()
 	}
 	if s.config.Wording.URL != "" {
-		s.config.Wording.Log = s.config.Log.With("component", "wording")
+		s.config.Wording.Log = s.log("wording")
 		if config.Wording, err = wording.New(s.config.Wording); err != nil {
 			return fmt.Errorf("controlplane: --ollama-url: %w", err)
 		}
@@ -408,90 +229,26 @@ func (s *Server) openRest() (err error) {
 	return nil
 }
 
-// lead runs the leader's work whenever this server is the leader. With Bootstrap, it waits until
-// the mesh is ready.
-func (s *Server) lead(ctx context.Context) error {
-	life, cancel := context.WithCancel(context.Background())
-	ready := make(chan error, 1)
-	var leading sync.WaitGroup
-	leading.Go(func() { s.audit.Run(life) })
-	leading.Go(func() {
-		s.raft.WhileLeading(life, func(term context.Context) {
-			s.prepared.Store(false)
-			err := s.prepareMesh(term)
-			s.prepared.Store(err == nil)
-			if errors.Is(err, errObjectsUnavailable) {
-				s.config.Log.Warn("cannot store the base models yet; retrying", "err", err)
-				err = nil
-			}
-			select {
-			case ready <- err:
-			default:
-			}
-			if err != nil {
-				s.config.Log.Error("cannot prepare the mesh", "err", err)
-			}
-			leading.Go(func() { s.sweep(term) })
-			leading.Go(func() { s.cluster.leaderLoop(term) })
-			leading.Go(func() { s.audit.Archive(term) })
-			if !s.config.NoBackups {
-				leading.Go(func() { s.backups.Run(term) })
-			}
-			if err := s.dispatch.Run(term); err != nil && term.Err() == nil {
-				s.config.Log.Error("dispatch ended", "err", err)
-			}
-		})
-	})
-	s.onClose(func() error { cancel(); leading.Wait(); return nil })
-	if !s.config.Bootstrap || len(s.raft.Members()) > 1 {
-		return nil
-	}
-	select {
-	case err := <-ready:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(60 * time.Second):
-		return errors.New("controlplane: this server did not become the leader within a minute: its address may have changed, start it with the same --raft-addr (or --http-addr) as before")
-	}
-}
-
-// prepareMesh stores what jobs need: the addresses of the initial servers, their tokens, the
-// keyring and the base models.
-func (s *Server) prepareMesh(ctx context.Context) error {
-	for _, v := range s.voters {
-		if _, err := s.raft.Store().Server(v.ID); err == nil {
-			continue
-		}
-		if _, err := s.raft.Apply(ctx, state.UpsertServer{Server: v}); err != nil {
-			return err
-		}
-	}
-	if err := s.cluster.raiseVersion(ctx); err != nil {
-		return err
-	}
-	if err := s.ensureTokens(ctx); err != nil {
-		return err
-	}
-	if err := s.recordKeyring(ctx); err != nil {
-		return err
-	}
-	if err := s.recordStores(ctx); err != nil {
-		return err
-	}
-	return s.storeBaseModels(ctx)
-}
-
 // URL returns the base URL of this server's API.
 func (s *Server) URL() string { return s.url }
 
 func (s *Server) onClose(f func() error) { s.close = append(s.close, f) }
 
+// background runs a loop until Close, which waits for it.
+func (s *Server) background(loop func(life context.Context)) {
+	life, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { loop(life) })
+	s.onClose(func() error { cancel(); running.Wait(); return nil })
+}
+
+func (s *Server) log(component string) *slog.Logger { return s.config.Log.With("component", component) }
+
 // Close stops everything in reverse order of its start.
 func (s *Server) Close() error {
 	var errs []error
-	for i := len(s.close) - 1; i >= 0; i-- {
-		errs = append(errs, s.close[i]())
+	for _, stop := range slices.Backward(s.close) {
+		errs = append(errs, stop())
 	}
 	s.close = nil
 	if s.left.Load() && !s.config.Replica { // a read replica keeps its credentials, to join again
@@ -505,16 +262,4 @@ func ignoreClosed(err error) error {
 		return nil
 	}
 	return err
-}
-
-// renameClusterFiles renames the files that belong to the cluster that this server left.
-func (s *Server) renameClusterFiles() error {
-	var errs []error
-	for _, name := range []string{"raft", "server.id", "bootstrap.json", "peer.secret", "server.pem", storesFile} {
-		from := filepath.Join(s.config.Dir, name)
-		if err := os.Rename(from, from+".left-"+s.id); err != nil && !errors.Is(err, os.ErrNotExist) {
-			errs = append(errs, fmt.Errorf("controlplane: %w", err))
-		}
-	}
-	return errors.Join(errs...)
 }

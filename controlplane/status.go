@@ -24,7 +24,7 @@ import (
 // countTime limits the wait for the first count of the objects in the buckets.
 const countTime = time.Second
 
-// Status implements rest.Cluster. It asks all servers at once, so one that is down delays the answer
+// Status implements rest.Cluster. It calls all servers at once, so one that is down delays the response
 // by at most probeTimeout.
 func (c *cluster) Status(ctx context.Context, view state.View) api.Status {
 	out := api.Status{At: clock()().UTC(), Server: c.s.config.Name, Servers: c.servers(ctx), Queue: queueOf(view)}
@@ -51,38 +51,38 @@ func (c *cluster) Status(ctx context.Context, view state.View) api.Status {
 	return out
 }
 
-// servers asks every server for its status.
+// servers gets the status of every server.
 func (c *cluster) servers(ctx context.Context) []api.ServerStatus {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	members, leader := c.s.raft.Members(), c.s.raft.LeaderID()
 	out := make([]api.ServerStatus, len(members))
-	var asking sync.WaitGroup
+	var calling sync.WaitGroup
 	for i, m := range members {
 		known, err := c.s.raft.Store().Server(m.ID)
 		if err != nil {
 			known = state.Server{ID: m.ID, Name: m.ID}
 		}
-		asking.Go(func() {
+		calling.Go(func() {
 			var got api.ServerStatus
 			var err error
 			if m.ID == c.s.id {
 				got = c.ServerStatus(ctx)
 			} else if err = c.s.peers.call(ctx, http.MethodGet, known.HTTPAddress, api.PathServerStatus, nil, &got); err == nil && got.ID != m.ID {
-				err = fmt.Errorf("another server answers at %s", known.HTTPAddress)
+				err = fmt.Errorf("another server responds at %s", known.HTTPAddress)
 			}
-			var answer *api.Problem
 			switch {
-			case errors.As(err, &answer) && answer.Status == http.StatusNotFound: // during an upgrade
+			case statusOf(err) == http.StatusNotFound: // during an upgrade
 				got = api.ServerStatus{Version: known.Version}
 			case err != nil:
 				got = api.ServerStatus{Error: shortReason(err)}
 			}
-			got.ID, got.Name, got.URL, got.Voter, got.Replica, got.Leader = m.ID, known.Name, known.HTTPAddress, m.Voter, known.Replica, m.ID == leader
+			got.ID, got.Name, got.URL = m.ID, known.Name, known.HTTPAddress
+			got.Voter, got.Replica, got.Leader = m.Voter, known.Replica, m.ID == leader
 			out[i] = got
 		})
 	}
-	asking.Wait()
+	calling.Wait()
 	newest := uint64(0)
 	for _, s := range out {
 		newest = max(newest, s.Applied)
@@ -101,13 +101,10 @@ func (c *cluster) servers(ctx context.Context) []api.ServerStatus {
 // ServerStatus implements rest.Cluster.
 func (c *cluster) ServerStatus(ctx context.Context) api.ServerStatus {
 	s := c.s
-	out := api.ServerStatus{ID: s.id, Name: s.config.Name, URL: s.url, Version: s.config.Version.Version, Applied: s.raft.Applied(), ObjectStore: s.store.why()}
+	out := api.ServerStatus{ID: s.id, Name: s.config.Name, URL: s.url, Version: s.config.Version.Version, Applied: s.raft.Applied(),
+		ObjectStore: s.store.why(), CertificateEnds: new(s.creds.savedUntil())}
 	if use, err := disk.UsageWithContext(ctx, s.config.Dir); err == nil {
 		out.Disk = &api.Disk{Path: s.config.Dir, FreeBytes: int64(use.Free), TotalBytes: int64(use.Total)}
-	}
-	if s.creds.identity != nil {
-		end := s.creds.savedUntil()
-		out.CertificateEnds = &end
 	}
 	limited, cancel := context.WithTimeout(ctx, countTime)
 	defer cancel()
@@ -134,7 +131,8 @@ func (c *cluster) leaderStatus(ctx context.Context) *api.LeaderStatus {
 	}
 	for _, n := range c.s.raft.Store().Nodes() {
 		c.s.dispatch.FillNode(&n)
-		summary := api.NodeSummary{ID: n.ID, Name: n.Name, Status: n.Status, Drain: n.Drain, Approval: n.Approval, Version: n.Version, Running: n.Running, LastSeen: n.LastSeen, IdleGPU: n.Capability.IdleGPU()}
+		summary := api.NodeSummary{ID: n.ID, Name: n.Name, Status: n.Status, Drain: n.Drain, Approval: n.Approval,
+			Version: n.Version, Running: n.Running, LastSeen: n.LastSeen, IdleGPU: n.Capability.IdleGPU()}
 		if n.Load != nil {
 			summary.DiskFreeBytes = n.Load.DiskFreeBytes
 		}
@@ -168,7 +166,7 @@ func shortReason(err error) string {
 	var number syscall.Errno
 	switch {
 	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &call) && call.Timeout():
-		return "no answer in time"
+		return "no response in time"
 	case errors.As(err, &number):
 		return number.Error()
 	case errors.As(err, &op):

@@ -8,13 +8,13 @@ import (
 	"io/fs"
 	"net/http"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/artifacts"
 	"github.com/tunemesh/tunemesh/controlplane/events/redis"
 	"github.com/tunemesh/tunemesh/controlplane/state"
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 // storesFile is the file in the data folder that keeps the cluster's stores for the next start,
@@ -24,7 +24,8 @@ const storesFile = "stores.json"
 // givenStores returns the stores in this server's configuration.
 func (s *Server) givenStores() api.Stores {
 	c := s.config.S3
-	given := api.Stores{S3: api.ObjectStore{Endpoint: c.Endpoint, Public: c.Public, TLS: c.Secure, AccessKey: c.AccessKey, SecretKey: c.SecretKey}, RedisURL: s.config.RedisURL}
+	given := api.Stores{RedisURL: s.config.RedisURL}
+	given.S3 = api.ObjectStore{Endpoint: c.Endpoint, Public: c.Public, TLS: c.Secure, AccessKey: c.AccessKey, SecretKey: c.SecretKey}
 	if c.Endpoint == "" {
 		given.Embedded = s.id
 	}
@@ -36,7 +37,7 @@ func objectStore(s api.ObjectStore) artifacts.Config {
 }
 
 // findStores decides which stores this server uses: those of its cluster, or those of its
-// configuration if it starts a new cluster. With joins, there is a cluster that can be asked.
+// configuration if it starts a new cluster. With joins, there is a cluster to fetch them from.
 func (s *Server) findStores(ctx context.Context, joins bool) error {
 	given := s.givenStores()
 	s.stores = given
@@ -51,7 +52,7 @@ func (s *Server) findStores(ctx context.Context, joins bool) error {
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	case joins:
-		if err := s.askForStores(ctx); err != nil {
+		if err := s.fetchStores(ctx); err != nil {
 			return err
 		}
 	}
@@ -86,10 +87,10 @@ func ignoredStores(given, used api.Stores) (warnings []string) {
 	return warnings
 }
 
-// askForStores gets the stores from the cluster. It waits until the cluster answers. But the first
+// fetchStores gets the stores from the cluster. It waits until the cluster responds. But the first
 // servers of a new cluster need each other to elect a leader, so they use their own configuration
 // if there is none yet.
-func (s *Server) askForStores(ctx context.Context) error {
+func (s *Server) fetchStores(ctx context.Context) error {
 	for {
 		var err error
 		for _, address := range s.config.Join {
@@ -101,16 +102,15 @@ func (s *Server) askForStores(ctx context.Context) error {
 				s.stores, s.member = got, true
 				return s.keepStores(got)
 			}
-			var p *api.Problem
-			if errors.As(err, &p) && p.Status == http.StatusConflict {
+			if statusOf(err) == http.StatusConflict {
 				return fmt.Errorf("controlplane: this server cannot join: %w", err)
 			}
 		}
 		if s.config.Expect > 1 {
 			return nil
 		}
-		s.waiting(fmt.Sprintf("waiting for the cluster to tell where its object store is: %v", err))
-		if err := pause(ctx, time.Second); err != nil {
+		s.waiting(fmt.Sprintf("waiting for the cluster to say where its object store is: %v", err))
+		if err := wait.Sleep(ctx, time.Second); err != nil {
 			return err
 		}
 	}
@@ -135,34 +135,30 @@ func (s *Server) recordStores(ctx context.Context) error {
 
 // followStores saves the cluster's stores for the next start. If this server uses others, it must
 // restart.
-func (s *Server) followStores() {
-	life, cancel := context.WithCancel(context.Background())
-	var following sync.WaitGroup
-	following.Go(func() {
-		var kept api.Stores
-		for pause(life, keyPoll) == nil {
-			want, err := s.raft.Store().Stores()
-			if err != nil || want == kept {
-				continue
-			}
-			if err := s.keepStores(want); err != nil {
-				s.config.Log.Warn("cannot save where the object store is; retrying", "err", err)
-				continue
-			}
-			kept = want
-			if want == s.stores {
-				continue
-			}
-			s.config.Log.Warn("the cluster uses another object store or event log; restarting this server", "object_store", want.S3.Endpoint, "event_log", want.WithoutSecrets().RedisURL)
-			if s.config.OnStoresChanged == nil {
-				s.config.Fatal(errors.New("controlplane: the cluster uses another object store or event log: start this server again"))
-				return
-			}
-			s.config.OnStoresChanged()
+func (s *Server) followStores(life context.Context) {
+	var kept api.Stores
+	for wait.Sleep(life, keyPoll) == nil {
+		want, err := s.raft.Store().Stores()
+		if err != nil || want == kept {
+			continue
+		}
+		if err := s.keepStores(want); err != nil {
+			s.config.Log.Warn("cannot save where the object store is; retrying", "error", err)
+			continue
+		}
+		kept = want
+		if want == s.stores {
+			continue
+		}
+		s.config.Log.Warn("the cluster uses another object store or event log; restarting this server",
+			"object_store", want.S3.Endpoint, "event_log", want.WithoutSecrets().RedisURL)
+		if s.config.OnStoresChanged == nil {
+			s.config.Fatal(errors.New("controlplane: the cluster uses another object store or event log: start this server again"))
 			return
 		}
-	})
-	s.onClose(func() error { cancel(); following.Wait(); return nil })
+		s.config.OnStoresChanged()
+		return
+	}
 }
 
 // Stores implements rest.Cluster.
@@ -170,7 +166,7 @@ func (c *cluster) Stores() (api.Stores, error) {
 	stores, err := c.s.raft.Store().Stores()
 	switch {
 	case errors.Is(err, state.ErrNotFound):
-		return stores, &api.Problem{Type: api.ProblemNotLeader, Status: http.StatusServiceUnavailable, Title: "Service Unavailable", Detail: err.Error()}
+		return stores, refusal(http.StatusServiceUnavailable, api.ProblemNotLeader, "%v", err)
 	case err != nil:
 		return stores, err
 	case stores.Embedded != "":
@@ -192,21 +188,19 @@ func (c *cluster) ChangeStores(ctx context.Context, change api.StoresChange, ind
 	}
 	ctx, cancel := context.WithTimeout(ctx, objectsStartTimeout)
 	defer cancel()
-	refuse := func(err error) error {
-		return &api.Problem{Type: api.ProblemInvalid, Status: http.StatusUnprocessableEntity, Title: "Unprocessable Entity", Detail: err.Error(), Hint: "nothing was changed"}
-	}
+	const unchanged = "nothing was changed"
 	if change.S3 != nil {
 		stores.S3, stores.Embedded = *change.S3, ""
 		objects, err := artifacts.Open(ctx, objectStore(stores.S3))
 		if err != nil {
-			return refuse(fmt.Errorf("this server cannot use the object store at %s: %w", stores.S3.Endpoint, err))
+			return invalid(unchanged, "this server cannot use the object store at %s: %v", stores.S3.Endpoint, err)
 		}
 		objects.Close()
 	}
 	if change.RedisURL != nil {
 		stores.RedisURL = *change.RedisURL
 		if err := c.checkRedis(ctx, stores.RedisURL); err != nil {
-			return refuse(fmt.Errorf("this server cannot use Redis: %w", err))
+			return invalid(unchanged, "this server cannot use Redis: %v", err)
 		}
 	}
 	_, err = c.s.raft.Apply(ctx, state.IfUnchanged(state.SetStores{Stores: stores, Replace: true}, state.KindStores, "", index))

@@ -33,15 +33,17 @@ func (s *Server) NodeToken() (string, error) { return readPrivate(s.NodeTokenPat
 
 // initialToken is a token that every server with the cluster secret can compute.
 type initialToken struct {
-	path, purpose, name string
-	role                api.Role
+	purpose, name string
+	role          api.Role
 }
 
-func (s *Server) initialTokens() []initialToken {
-	return []initialToken{
-		{s.AdminTokenPath(), "admin", "admin", api.RoleAdmin},
-		{s.NodeTokenPath(), "node", "nodes", api.RoleNode},
-	}
+var initialTokens = []initialToken{{"admin", "admin", api.RoleAdmin}, {"node", "nodes", api.RoleNode}}
+
+// text returns the token as people get it. pin is that of the cluster's CA, or nil.
+func (t initialToken) text(secret trust.Secret, pin []byte) string {
+	id, key := secret.TokenParts(t.purpose)
+	bearer, _ := auth.WithSecret(id, key, t.name, t.role, time.Time{})
+	return api.JoinToken{CA: pin, Role: t.role, Bearer: bearer}.String()
 }
 
 // ensureTokens records the initial tokens once. They are derived from the cluster secret, so each
@@ -51,10 +53,10 @@ func (s *Server) ensureTokens(ctx context.Context) error {
 	if _, err := s.raft.Store().Keyring(); err == nil || s.creds.secret == nil {
 		return nil
 	}
-	for _, t := range s.initialTokens() {
+	for _, t := range initialTokens {
 		id, secret := s.creds.secret.TokenParts(t.purpose)
 		_, token := auth.WithSecret(id, secret, t.name, t.role, time.Now())
-		// Who can read the token's file can change the limits, so they would only be in the way.
+		// Anybody who can read the token's file can change the limits, so they would only be in the way.
 		token.Unlimited = t.role == api.RoleAdmin
 		if _, err := s.raft.Apply(ctx, state.CreateToken{Token: token}); err != nil {
 			return fmt.Errorf("controlplane: record the %s token: %w", t.name, err)
@@ -68,13 +70,12 @@ func (s *Server) writeTokens() error {
 	if s.creds.secret == nil {
 		return nil
 	}
-	for _, t := range s.initialTokens() {
-		if _, err := os.Stat(t.path); err == nil {
+	for _, t := range initialTokens {
+		path := s.creds.path(t.purpose + ".token")
+		if _, err := os.Stat(path); err == nil {
 			continue
 		}
-		id, secret := s.creds.secret.TokenParts(t.purpose)
-		bearer, _ := auth.WithSecret(id, secret, t.name, t.role, time.Now())
-		if err := writePrivate(t.path, (api.JoinToken{CA: s.creds.pin(), Role: t.role, Bearer: bearer}).String()); err != nil {
+		if err := writePrivate(path, t.text(*s.creds.secret, s.creds.pin())); err != nil {
 			return err
 		}
 	}
@@ -92,11 +93,9 @@ func InitialToken(clusterSecret string, role api.Role) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	for _, t := range (&Server{}).initialTokens() {
+	for _, t := range initialTokens {
 		if t.role == role {
-			id, text := secret.TokenParts(t.purpose)
-			bearer, _ := auth.WithSecret(id, text, t.name, t.role, time.Time{})
-			return (api.JoinToken{CA: (&credentials{caCert: ring.CACert}).pin(), Role: role, Bearer: bearer}).String(), nil
+			return t.text(secret, pinOf(ring.CACert)), nil
 		}
 	}
 	return "", fmt.Errorf("controlplane: a new cluster has tokens with the roles admin and node, not %q", role)
@@ -104,23 +103,13 @@ func InitialToken(clusterSecret string, role api.Role) (string, error) {
 
 // serverID returns this server's permanent id. It creates one at the first start.
 func serverID(path string) (string, error) {
-	return readOrCreate(path, func() string { return "server_" + hex.EncodeToString(randomBytes(6)) })
-}
-
-// readOrCreate returns the text of a private file, which it creates if it does not exist.
-func readOrCreate(path string, make func() string) (string, error) {
-	text, err := readPrivate(path)
-	if err == nil || !errors.Is(err, fs.ErrNotExist) {
-		return text, err
+	if id, err := readPrivate(path); !errors.Is(err, fs.ErrNotExist) {
+		return id, err
 	}
-	text = make()
-	return text, writePrivate(path, text)
-}
-
-func randomBytes(n int) []byte {
-	b := make([]byte, n)
-	_, _ = rand.Read(b) // documented never to fail
-	return b
+	random := make([]byte, 6)
+	_, _ = rand.Read(random) // documented never to fail
+	id := "server_" + hex.EncodeToString(random)
+	return id, writePrivate(path, id)
 }
 
 func readPrivate(path string) (string, error) {
