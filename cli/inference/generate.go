@@ -147,9 +147,9 @@ func serviceError(ctx context.Context, addr string, err error) error {
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case errors.Is(err, inference.ErrNoAnswer) && !listens(ctx, addr):
+	case errors.Is(err, inference.ErrNoResponse) && !listens(ctx, addr):
 		return app.Unreachable(start, "no service is running at %s", addr)
-	case errors.Is(err, inference.ErrNoAnswer):
+	case errors.Is(err, inference.ErrNoResponse):
 		return app.Unreachable("if the service is still loading a large model, try again later; otherwise "+start, "the program at %s does not respond like an inference service", addr)
 	case errors.Is(err, inference.ErrNoService):
 		return app.Unreachable(start, "the program at %s is not an inference service", addr)

@@ -11,8 +11,8 @@ import (
 
 // Kinds of CallError. ErrBusy and ErrStopped are two more.
 var (
-	// ErrNoAnswer means that no program listens, or that it does not use gRPC.
-	ErrNoAnswer = errors.New("no service answers")
+	// ErrNoResponse means that no program listens, or that it does not use gRPC.
+	ErrNoResponse = errors.New("no service responds")
 	// ErrNoService means that the program is another gRPC service.
 	ErrNoService = errors.New("this is not an inference service")
 	// ErrWrongKey means that the client has sent no key, or not that of the service.
@@ -62,7 +62,7 @@ func callError(ctx context.Context, err error, started bool) error {
 	case code == codes.Unavailable && s.Message() == ErrStopped.Error():
 		return kind(ErrStopped)
 	case code == codes.Unavailable && !started:
-		return kind(ErrNoAnswer)
+		return kind(ErrNoResponse)
 	case code == codes.Unavailable, code == codes.Unknown && started: // Unknown: io.EOF
 		return kind(ErrBroken)
 	}

@@ -23,15 +23,15 @@ import (
 // chatBody limits the size of a request in bytes.
 const chatBody = 1 << 20
 
-// chatServer answers requests in OpenAI's shape, which the agent passes on from the control plane.
+// chatServer handles requests in OpenAI's format, which the agent forwards from the control plane.
 type chatServer struct {
-	servers []*Server // the first one answers requests that name no model
+	servers []*Server // the first one handles requests that name no model
 	secret  string
 	busy    atomic.Int64
 	last    atomic.Int64 // Unix time of the last request
 }
 
-// serveChat answers at an address of this machine until ctx ends, and writes it to a file in dir. If
+// serveChat listens on loopback until ctx ends, and writes its address to a file in dir. If
 // there is no request for the duration idle, it returns nil.
 func serveChat(ctx context.Context, dir string, idle time.Duration, servers []*Server) error {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -168,7 +168,7 @@ func (c *chatServer) answer(w http.ResponseWriter, r *http.Request, s *Server, i
 	fmt.Fprint(w, "data: [DONE]\n\n")
 }
 
-// completion is OpenAI's answer, or a piece of it.
+// completion is OpenAI's response, or a piece of it.
 type completion struct {
 	ID      string   `json:"id"`
 	Object  string   `json:"object"`
@@ -210,15 +210,14 @@ func answerFailed(w http.ResponseWriter, err error) {
 	case errors.Is(err, ErrStopped):
 		status = http.StatusServiceUnavailable
 	}
-	var call *CallError
-	if errors.As(err, &call) {
+	if call, ok := errors.AsType[*CallError](err); ok {
 		chatError(w, status, call.Message)
 		return
 	}
 	chatError(w, status, err.Error())
 }
 
-// chatError writes an error in OpenAI's shape.
+// chatError writes an error in OpenAI's format.
 func chatError(w http.ResponseWriter, status int, message string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)

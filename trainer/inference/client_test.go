@@ -110,7 +110,7 @@ func TestEachKindOfFailureHasItsOwnError(t *testing.T) {
 		call func(t *testing.T) error
 		kind error
 	}{
-		"no service": {func(t *testing.T) error { return generate(t.Context(), dial(t, "127.0.0.1:1")) }, inference.ErrNoAnswer},
+		"no service": {func(t *testing.T) error { return generate(t.Context(), dial(t, "127.0.0.1:1")) }, inference.ErrNoResponse},
 		"another service": {func(t *testing.T) error {
 			return generate(t.Context(), dial(t, start(t, func(s *grpc.Server) { grpc_health_v1.RegisterHealthServer(s, health.NewServer()) })))
 		}, inference.ErrNoService},
@@ -126,7 +126,7 @@ func TestEachKindOfFailureHasItsOwnError(t *testing.T) {
 		"no service for Model": {func(t *testing.T) error {
 			_, err := dial(t, "127.0.0.1:1").Model(t.Context())
 			return err
-		}, inference.ErrNoAnswer},
+		}, inference.ErrNoResponse},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if err := c.call(t); !errors.Is(err, c.kind) || strings.Contains(err.Error(), "rpc error") {

@@ -1,9 +1,12 @@
 package inference
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -27,16 +30,6 @@ type Limits struct {
 	// computes only what is new in its prompt. That makes long conversations fast, but an
 	// answer can differ in rounding from that to the same request alone.
 	Continue bool
-}
-
-func (l Limits) withDefaults() Limits {
-	if l.Concurrent <= 0 {
-		l.Concurrent = 4
-	}
-	if l.Waiting <= 0 {
-		l.Waiting = 64
-	}
-	return l
 }
 
 // chunk is the number of prompt tokens to compute at a time, so that a long prompt does not delay
@@ -70,10 +63,9 @@ type step struct {
 
 // engine computes all requests in one goroutine.
 type engine struct {
-	network Network
+	network *model.Model
 	stop    []int32
 	limits  Limits
-	now     func() time.Time
 
 	last *request // with Limits.Continue: its session can be continued
 
@@ -83,9 +75,9 @@ type engine struct {
 	work    sync.WaitGroup
 }
 
-func startEngine(l *Loaded, limits Limits, now func() time.Time) *engine {
-	limits = limits.withDefaults()
-	e := &engine{network: l.Network, stop: l.stop, limits: limits, now: now, queue: make(chan *request, limits.Waiting), closing: make(chan struct{})}
+func startEngine(l *Loaded, limits Limits) *engine {
+	limits.Concurrent, limits.Waiting = cmp.Or(max(limits.Concurrent, 0), 4), cmp.Or(max(limits.Waiting, 0), 64)
+	e := &engine{network: l.Network, stop: l.stop, limits: limits, queue: make(chan *request, limits.Waiting), closing: make(chan struct{})}
 	e.work.Go(e.run)
 	return e
 }
@@ -115,7 +107,7 @@ func (e *engine) close() {
 func (e *engine) run() {
 	var active []*request
 	for {
-		active = e.admit(active)
+		active = e.admit(active, e.limits.Concurrent)
 		if len(active) == 0 {
 			select {
 			case r := <-e.queue:
@@ -126,7 +118,9 @@ func (e *engine) run() {
 		}
 		select {
 		case <-e.closing:
-			e.endAll(active)
+			for _, r := range e.admit(active, math.MaxInt) {
+				r.end(step{err: ErrStopped})
+			}
 			return
 		default:
 		}
@@ -142,9 +136,9 @@ func (e *engine) run() {
 	}
 }
 
-// admit starts waiting requests up to the limit.
-func (e *engine) admit(active []*request) []*request {
-	for len(active) < e.limits.Concurrent {
+// admit adds waiting requests to active until it has limit.
+func (e *engine) admit(active []*request, limit int) []*request {
+	for len(active) < limit {
 		select {
 		case r := <-e.queue:
 			active = append(active, r)
@@ -155,21 +149,6 @@ func (e *engine) admit(active []*request) []*request {
 	return active
 }
 
-func (e *engine) endAll(active []*request) {
-	for {
-		select {
-		case r := <-e.queue:
-			active = append(active, r)
-			continue
-		default:
-		}
-		break
-	}
-	for _, r := range active {
-		r.end(step{err: ErrStopped})
-	}
-}
-
 // advance computes the next chunk of the prompt or the next token. It reports whether the request
 // is done.
 func (e *engine) advance(r *request) (done bool) {
@@ -178,7 +157,7 @@ func (e *engine) advance(r *request) (done bool) {
 		return true
 	}
 	if r.session == nil {
-		r.began = e.now()
+		r.began = time.Now()
 		e.open(r)
 	}
 	next := r.prompt[:min(len(r.prompt), chunk)]
@@ -192,14 +171,12 @@ func (e *engine) advance(r *request) (done bool) {
 		return false
 	}
 	token := r.sampler.next(logits)
-	for _, s := range e.stop {
-		if token == s {
-			r.end(step{reason: "stop"})
-			return true
-		}
+	if slices.Contains(e.stop, token) {
+		r.end(step{reason: "stop"})
+		return true
 	}
 	r.generated++
-	r.out <- step{token: token, began: r.began, at: e.now()}
+	r.out <- step{token: token, began: r.began, at: time.Now()}
 	if r.generated >= r.maxTokens {
 		r.end(step{reason: "length"})
 		return true

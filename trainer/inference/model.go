@@ -13,15 +13,9 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/tuned"
 )
 
-// Network computes the model. Only one goroutine uses it at a time. *model.Model implements it.
-type Network interface {
-	NewSession() *model.Session
-	Config() model.Config
-}
-
 // Loaded is a loaded model with its tokenizer and chat template.
 type Loaded struct {
-	Network   Network
+	Network   *model.Model // only one goroutine may compute with it at a time
 	Tokenizer *tokenizer.Tokenizer
 	Template  *template.Template
 	Name      string
@@ -43,11 +37,10 @@ type Adapter struct {
 }
 
 // Load loads a base model, optionally with an adapter in PEFT's layout or with all weights from a
-// full fine-tuning. templateName is the name of a builtin chat template, or empty for the model's
+// full fine-tuning. templateName is the name of a built-in chat template, or empty for the model's
 // own. choice is the result of ChoosePrecision for the same folders.
 func Load(name string, f tuned.Files, templateName string, choice PrecisionChoice) (*Loaded, error) {
 	began := time.Now()
-	isTuned := f.Adapter != "" || f.Full != ""
 	p, ok := precisions[choice.Name]
 	if !ok {
 		return nil, fmt.Errorf("inference: unknown precision %q", choice.Name)
@@ -56,14 +49,14 @@ func Load(name string, f tuned.Files, templateName string, choice PrecisionChoic
 	if err != nil {
 		return nil, err
 	}
-	l := &Loaded{Network: m, Name: name, Tuned: isTuned, Precision: choice, close: m.Close}
+	l := &Loaded{Network: m.Model, Name: name, Tuned: f.Adapter != "" || f.Full != "", Precision: choice, close: m.Close}
 	if f.Adapter != "" {
-		if l.Adapter, err = describe(m.Model, f.Adapter); err != nil {
-			m.Close()
-			return nil, err
-		}
+		l.Adapter, err = describe(m.Model, f.Adapter)
 	}
-	if err := l.loadText(f, templateName); err != nil {
+	if err == nil {
+		err = l.loadText(f, templateName)
+	}
+	if err != nil {
 		m.Close()
 		return nil, err
 	}
@@ -88,7 +81,7 @@ func describe(m *model.Model, dir string) (*Adapter, error) {
 }
 
 // loadText loads the tokenizer and the chat template. Unless another template is chosen, a tuned model
-// is asked in the same way as in its training.
+// is prompted in the same way as in its training run.
 func (l *Loaded) loadText(f tuned.Files, templateName string) (err error) {
 	dir := f.Base
 	if l.Tokenizer, _, err = tuned.Tokenizer(dir); err != nil {
@@ -117,9 +110,4 @@ func (l *Loaded) AskLike(other *Loaded) {
 }
 
 // Close unmaps the weights.
-func (l *Loaded) Close() error {
-	if l.close == nil {
-		return nil
-	}
-	return l.close()
-}
+func (l *Loaded) Close() error { return l.close() }

@@ -1,13 +1,14 @@
 package inference
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
 	"github.com/tunemesh/tunemesh/trainer/lm/weights"
-	"github.com/tunemesh/tunemesh/trainer/plan"
 	"github.com/tunemesh/tunemesh/trainer/tuned"
 )
 
@@ -29,7 +30,7 @@ type PrecisionChoice struct {
 
 // String returns the line that users see.
 func (c PrecisionChoice) String() string {
-	return fmt.Sprintf("precision is %s: %s; the weights take %s, each request up to %s", c.Name, c.Reason, plan.Bytes(c.WeightBytes), plan.Bytes(c.RequestBytes))
+	return fmt.Sprintf("precision is %s: %s; the weights take %s, each request up to %s", c.Name, c.Reason, human.Memory(c.WeightBytes), human.Memory(c.RequestBytes))
 }
 
 const (
@@ -43,11 +44,7 @@ const (
 // free bytes (0: unknown). If none fits, it returns an error of class resources. Any other
 // precision is used as given, without checking the memory.
 func ChoosePrecision(f tuned.Files, precision string, concurrent int, free int64) (PrecisionChoice, error) {
-	dir := f.Base
-	if f.Full != "" {
-		dir = f.Full
-	}
-	size, err := measure(dir)
+	size, err := measure(cmp.Or(f.Full, f.Base))
 	if err != nil {
 		return PrecisionChoice{}, err
 	}
@@ -67,15 +64,15 @@ func ChoosePrecision(f tuned.Files, precision string, concurrent int, free int64
 		return size.weights(p) + int64(max(concurrent, 1))*size.cache(min(size.context, servedTokens)) + programBytes
 	}
 	if need("stored") <= free {
-		return as("stored", fmt.Sprintf("exact, and fits in the %s of free memory", plan.Bytes(free)))
+		return as("stored", fmt.Sprintf("exact, and fits in the %s of free memory", human.Memory(free)))
 	}
 	for _, p := range []string{"bf16", "q8"} {
 		if need(p) <= free {
-			return as(p, fmt.Sprintf("the stored precision needs %s, but only %s is free", plan.Bytes(need("stored")), plan.Bytes(free)))
+			return as(p, fmt.Sprintf("the stored precision needs %s, but only %s is free", human.Memory(need("stored")), human.Memory(free)))
 		}
 	}
 	return PrecisionChoice{}, &contract.Error{Class: contract.ClassResources, Code: "OUT_OF_MEMORY", Field: "inference.precision",
-		Message: fmt.Sprintf("the model needs %s even in 8 bits, but only %s is free", plan.Bytes(need("q8")), plan.Bytes(free)),
+		Message: fmt.Sprintf("the model needs %s even in 8 bits, but only %s is free", human.Memory(need("q8")), human.Memory(free)),
 		Hint:    "serve a smaller model or free some memory; to skip this check, set the precision explicitly"}
 }
 

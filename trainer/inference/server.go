@@ -1,6 +1,7 @@
 package inference
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,7 +42,7 @@ type Server struct {
 
 // NewServer creates a server. The caller closes the model after Stop.
 func NewServer(l *Loaded, limits Limits) *Server {
-	s := &Server{model: l, control: template.ControlTokens(l.Tokenizer), engine: startEngine(l, limits, time.Now), health: health.NewServer()}
+	s := &Server{model: l, control: template.ControlTokens(l.Tokenizer), engine: startEngine(l, limits), health: health.NewServer()}
 	s.grpc = grpc.NewServer(grpc.MaxRecvMsgSize(maxRequest), grpc.InTapHandle(s.admit))
 	inferencepb.RegisterInferenceServer(s.grpc, s)
 	grpc_health_v1.RegisterHealthServer(s.grpc, s.health)
@@ -76,11 +77,9 @@ func (s *Server) Stop() {
 	s.health.Shutdown()
 	done := make(chan struct{})
 	go func() { defer close(done); s.grpc.GracefulStop() }()
-	timer := time.NewTimer(drain)
-	defer timer.Stop()
 	select {
 	case <-done:
-	case <-timer.C:
+	case <-time.After(drain):
 	}
 	s.engine.close()
 	s.grpc.Stop()
@@ -114,7 +113,7 @@ func (s *Server) Generate(in *inferencepb.GenerateRequest, out grpc.ServerStream
 	return out.Send(&inferencepb.GenerateResponse{Finish: finish})
 }
 
-// Answer answers a request of this process, like Client.Generate does over the network.
+// Answer generates an answer within this process, as Client.Generate does over the network.
 func (s *Server) Answer(ctx context.Context, in *inferencepb.GenerateRequest, piece func(string)) (*inferencepb.Finish, error) {
 	begun := false
 	finish, err := s.generate(ctx, in, func(text string) error {
@@ -174,8 +173,7 @@ func (s *Server) prepare(ctx context.Context, in *inferencepb.GenerateRequest) (
 	invalid := func(format string, args ...any) (*request, error) {
 		return nil, status.Errorf(codes.InvalidArgument, format, args...)
 	}
-	var fault contract.FieldError
-	if errors.As(Check(in), &fault) {
+	if fault, ok := errors.AsType[contract.FieldError](Check(in)); ok {
 		return invalid("%s %s", fault.Field, fault.Message)
 	}
 	tokens, err := s.tokens(in)
@@ -190,13 +188,7 @@ func (s *Server) prepare(ctx context.Context, in *inferencepb.GenerateRequest) (
 	case left < 1:
 		return invalid("the prompt has %d tokens, but the context of the model has only %d, including the answer: shorten the prompt by at least %d tokens", len(tokens), limit, 1-left)
 	}
-	want, p := int(in.GetMaxTokens()), float64(in.GetTopP())
-	if want == 0 {
-		want = defaultTokens
-	}
-	if p == 0 {
-		p = 1
-	}
+	want, p := cmp.Or(int(in.GetMaxTokens()), defaultTokens), cmp.Or(float64(in.GetTopP()), 1)
 	return &request{ctx: ctx, prompt: tokens, maxTokens: min(want, left),
 		sampler: newSampler(sampling{temperature: float64(in.GetTemperature()), topK: int(in.GetTopK()), topP: p}, in.GetSeed())}, nil
 }
@@ -256,11 +248,7 @@ func (t *timing) finish(reason string) *inferencepb.Finish {
 // parameters returns the number of weights. Tied weights count once.
 func parameters(c model.Config) (n int64) {
 	for _, t := range c.Tensors() {
-		size := int64(1)
-		for _, d := range t.Shape {
-			size *= int64(d)
-		}
-		n += size
+		n += int64(t.Len())
 	}
 	return n
 }

@@ -14,8 +14,8 @@ import (
 )
 
 // Stage serves the job's model until it is stopped, or until it is idle for too long. If an earlier
-// stage or another job has trained the model, it serves the tuned model. It answers the agent in OpenAI's
-// shape. If the config names a key, it also answers over gRPC, at an address that an event has.
+// stage or another job has trained the model, it serves the tuned model. It serves the agent in OpenAI's
+// format. If the config names a key, it also serves gRPC, and reports the address in an event.
 func Stage(ctx context.Context, in contract.Input, emit *contract.Emitter) (contract.Result, error) {
 	config, err := contract.ParseConfig(in.Config, false)
 	if err != nil {
@@ -105,7 +105,7 @@ func serveAll(ctx context.Context, in contract.Input, config contract.Config, mo
 		emit.Info("the model is loaded; it has no gRPC port, because inference.key_sha256 is not set", loaded)
 		served <- nil
 	} else {
-		address := Reachable(listener.Addr())
+		address := reachable(listener.Addr())
 		loaded["address"] = address
 		emit.Info("serving at "+address, loaded)
 		go func() {
@@ -124,8 +124,8 @@ func serveAll(ctx context.Context, in contract.Input, config contract.Config, mo
 	return cmp.Or(err, ended)
 }
 
-// Reachable returns the address for clients. It replaces a wildcard address by the host name.
-func Reachable(a net.Addr) string {
+// reachable returns the address for clients. It replaces a wildcard address by the host name.
+func reachable(a net.Addr) string {
 	host, port, err := net.SplitHostPort(a.String())
 	if err != nil {
 		return a.String()
