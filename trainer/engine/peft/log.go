@@ -1,7 +1,6 @@
 package peft
 
 import (
-	"io"
 	"strings"
 	"sync"
 
@@ -66,5 +65,3 @@ func (l *logLines) tail() string {
 	defer l.mu.Unlock()
 	return contract.LastLines(strings.Join(l.last, "\n"))
 }
-
-var _ io.Writer = (*logLines)(nil)

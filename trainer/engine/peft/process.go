@@ -25,24 +25,24 @@ const (
 	// failGrace is how long the other workers may go on after one has exited. They may be finishing
 	// a checkpoint, or waiting for that worker forever.
 	failGrace = 30 * time.Second
-	// readyLine comes before the first answer, as READY in protocol.py.
+	// readyLine comes before the first response, as READY in protocol.py.
 	readyLine = "tunemesh_peft is ready"
 )
 
 // process is the engine's worker processes. Each gets every request on its standard input, and the
-// first one answers on its standard output. Unlike a port, no other process can connect to these.
+// first one responds on its standard output. Unlike a port, no other process can connect to these.
 type process struct {
-	workers  []*exec.Cmd
-	requests []io.Writer // one for each worker
-	output   *os.File
-	answers  chan reply // to requests
-	saves    chan reply // the ends of saves, one at a time
-	lost     error      // why no more replies come; valid once both channels are closed
-	failure  string     // the file in which a worker says why it failed
-	log      *logLines
-	done     chan struct{} // closed when a worker has exited
-	err      error         // of that exit; valid after done
-	gone     chan struct{} // closed when all workers have exited
+	workers   []*exec.Cmd
+	requests  []io.Writer // one for each worker
+	output    *os.File
+	responses chan reply // to requests
+	saves     chan reply // the ends of saves, one at a time
+	lost      error      // why no more replies come; valid once both channels are closed
+	failure   string     // the file in which a worker says why it failed
+	log       *logLines
+	done      chan struct{} // closed when a worker has exited
+	err       error         // of that exit; valid after done
+	gone      chan struct{} // closed when all workers have exited
 }
 
 // start runs the Python package in dir, once for each worker, and waits until it is ready.
@@ -51,20 +51,20 @@ func start(ctx context.Context, python, dir string, workers, threads int, emit *
 	if err != nil {
 		return nil, fmt.Errorf("engine peft: %w", err)
 	}
-	output, answers, err := os.Pipe()
+	output, responses, err := os.Pipe()
 	if err != nil {
 		return nil, fmt.Errorf("engine peft: %w", err)
 	}
 	p := &process{
 		output: output, log: &logLines{emit: emit}, done: make(chan struct{}), gone: make(chan struct{}),
-		answers: make(chan reply, 1), saves: make(chan reply, 1), failure: filepath.Join(dir, "failure.json"),
+		responses: make(chan reply, 1), saves: make(chan reply, 1), failure: filepath.Join(dir, "failure.json"),
 	}
 	for _, env := range envs {
-		if err = p.add(python, env, answers); err != nil {
+		if err = p.add(python, env, responses); err != nil {
 			break
 		}
 	}
-	_ = answers.Close() // the first worker has its own copy
+	_ = responses.Close() // the first worker has its own copy
 	ready := make(chan struct{})
 	go p.watch()
 	go p.read(ready)
@@ -79,12 +79,12 @@ func start(ctx context.Context, python, dir string, workers, threads int, emit *
 }
 
 // add starts the next worker.
-func (p *process) add(python string, env []string, answers *os.File) error {
+func (p *process) add(python string, env []string, responses *os.File) error {
 	cmd := exec.Command(python, "-m", "tunemesh_peft")
 	cmd.Env = append(env, "TUNEMESH_PEFT_FAILURE="+p.failure)
 	cmd.Stdout, cmd.Stderr = p.log, p.log
 	if len(p.workers) == 0 {
-		cmd.Stdout = answers
+		cmd.Stdout = responses
 	}
 	cmd.SysProcAttr = ownGroup()
 	cmd.WaitDelay = time.Second
@@ -134,7 +134,7 @@ func (p *process) await(ctx context.Context, ready <-chan struct{}) error {
 
 // read hands the replies to those who wait for them, until the output is closed.
 func (p *process) read(ready chan<- struct{}) {
-	defer close(p.answers)
+	defer close(p.responses)
 	defer close(p.saves)
 	r := bufio.NewReader(p.output)
 	for { // Python's environment may print something before our package runs
@@ -162,7 +162,7 @@ func (p *process) read(ready chan<- struct{}) {
 		if got.Saved != nil {
 			p.saves <- got
 		} else {
-			p.answers <- got
+			p.responses <- got
 		}
 	}
 }
@@ -179,7 +179,7 @@ func (p *process) saved() error {
 	return nil
 }
 
-// call sends a request and decodes the answer into out, which may be nil.
+// call sends a request and decodes the response into out, which may be nil.
 func (p *process) call(request, out any) error {
 	data, err := json.Marshal(request)
 	if err != nil {
@@ -191,7 +191,7 @@ func (p *process) call(request, out any) error {
 			return p.disconnected(err)
 		}
 	}
-	r, ok := <-p.answers
+	r, ok := <-p.responses
 	if !ok {
 		return p.disconnected(p.lost)
 	}
@@ -202,7 +202,7 @@ func (p *process) call(request, out any) error {
 		return nil
 	}
 	if err := json.Unmarshal(r.OK, out); err != nil {
-		return fmt.Errorf("engine peft: invalid answer: %w", err)
+		return fmt.Errorf("engine peft: invalid response: %w", err)
 	}
 	return nil
 }
@@ -213,7 +213,7 @@ func (p *process) disconnected(cause error) error {
 	case <-p.done:
 		return p.exited()
 	case <-time.After(closeGrace):
-		return &contract.Error{Class: contract.ClassCrashed, Code: "ENGINE_LOST", Message: fmt.Sprintf("the engine peft does not answer: %v%s", cause, p.log.tail())}
+		return &contract.Error{Class: contract.ClassCrashed, Code: "ENGINE_LOST", Message: fmt.Sprintf("the engine peft does not respond: %v%s", cause, p.log.tail())}
 	}
 }
 
@@ -225,9 +225,8 @@ func (p *process) exited() error {
 		return &reason
 	}
 	e := &contract.Error{Class: contract.ClassCrashed, Code: "ENGINE_DIED", Message: fmt.Sprintf("the engine peft exited (%v)%s", p.err, p.log.tail())}
-	var exit *exec.ExitError
-	if errors.As(p.err, &exit) && exit.ExitCode() == -1 {
-		e.Hint = "another process killed it; if the machine ran out of memory, lower training.batch_size"
+	if exit, ok := errors.AsType[*exec.ExitError](p.err); ok && exit.ExitCode() == -1 {
+		e.Hint = "another process killed it; if the node ran out of memory, lower training.batch_size"
 	}
 	return e
 }
@@ -250,7 +249,7 @@ func (p *process) kill() {
 	p.killWorkers()
 	<-p.gone
 	_ = p.output.Close()
-	for range p.answers { // until read has ended
+	for range p.responses { // until read has ended
 	}
 }
 

@@ -2,7 +2,6 @@ package install
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -37,7 +36,6 @@ type Options struct {
 	Requirements string
 	// Progress receives a line for each step, and the output of pip or uv.
 	Progress func(line string)
-	Now      func() time.Time
 
 	temp string // folder for temporary files, or "" for the system's
 }
@@ -47,9 +45,6 @@ type Options struct {
 func Install(ctx context.Context, o Options) (contract.EngineManifest, error) {
 	if o.Progress == nil {
 		o.Progress = func(string) {}
-	}
-	if o.Now == nil {
-		o.Now = time.Now
 	}
 	if o.Wheels != "" {
 		if entries, err := os.ReadDir(o.Wheels); err != nil || len(entries) == 0 {
@@ -80,12 +75,12 @@ func Install(ctx context.Context, o Options) (contract.EngineManifest, error) {
 	} else if m.Python, err = findExisting(o.Existing); err != nil {
 		return m, err
 	}
-	if err := verify(ctx, home, &m, o); err != nil {
+	if err := test(ctx, home, &m, o); err != nil {
 		return m, err
 	}
-	m.InstalledAt = o.Now().UTC()
-	if err := write(filepath.Join(home, contract.EngineFile), m); err != nil {
-		return m, err
+	m.InstalledAt = time.Now().UTC()
+	if err := atomicfile.WriteJSON(filepath.Join(home, contract.EngineFile), m); err != nil {
+		return m, fmt.Errorf("engine install: %w", err)
 	}
 	return m, removeOld(home, m.Python)
 }
@@ -112,12 +107,10 @@ func invalid(hint, format string, args ...any) error {
 
 // innermost removes the operation and the path from an error whose message already has them.
 func innermost(err error) error {
-	var program *exec.Error
-	if errors.As(err, &program) {
+	if program, ok := errors.AsType[*exec.Error](err); ok {
 		err = program.Err
 	}
-	var file *fs.PathError
-	if errors.As(err, &file) {
+	if file, ok := errors.AsType[*fs.PathError](err); ok {
 		err = file.Err
 	}
 	return err
@@ -141,17 +134,6 @@ func Remove(dir string) error {
 	}
 	if err := os.RemoveAll(home); err != nil {
 		return fmt.Errorf("engine remove: %w", err)
-	}
-	return nil
-}
-
-func write(path string, m contract.EngineManifest) error {
-	data, err := json.MarshalIndent(m, "", "  ")
-	if err != nil {
-		return fmt.Errorf("engine install: %w", err)
-	}
-	if err := atomicfile.WriteFile(path, append(data, '\n'), 0o644); err != nil {
-		return fmt.Errorf("engine install: %w", err)
 	}
 	return nil
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/engine"
 	"github.com/tunemesh/tunemesh/trainer/engine/peft"
+	"github.com/tunemesh/tunemesh/trainer/engine/peft/verify"
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
-	"github.com/tunemesh/tunemesh/trainer/lm/weights"
 )
 
 // probe imports all packages and prints their versions and the devices that torch supports.
@@ -44,8 +44,8 @@ except Exception as e:
     quantization = str(e).splitlines()[0]
 print(json.dumps({"devices": devices, "fault": fault, "quantization": quantization, "packages": {m.__name__: m.__version__ for m in (torch, transformers, peft, accelerate, safetensors)}}))`
 
-// verify writes the devices and package versions to m and trains for a few steps on each device.
-func verify(ctx context.Context, home string, m *contract.EngineManifest, o Options) error {
+// test writes the devices and package versions to m and trains for a few steps on each device.
+func test(ctx context.Context, home string, m *contract.EngineManifest, o Options) error {
 	o.Progress("testing: import torch, transformers, peft")
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
 	defer cancel()
@@ -88,13 +88,8 @@ func verify(ctx context.Context, home string, m *contract.EngineManifest, o Opti
 
 // train trains a tiny model for three steps and checks that the loss falls.
 func train(ctx context.Context, scratch string, m contract.EngineManifest, device string) (err error) {
-	shape := model.Config{
-		Architectures: []string{"LlamaForCausalLM"}, ModelType: "llama", HiddenAct: "silu",
-		HiddenSize: 64, IntermediateSize: 96, NumLayers: 2, NumHeads: 4, NumKVHeads: 2, HeadDim: 16,
-		VocabSize: 64, MaxPositions: 32, RMSNormEps: 1e-5, RopeTheta: 10000, TieWordEmbeddings: true,
-	}
-	dir := filepath.Join(scratch, "model-"+device)
-	if err := writeModel(dir, shape); err != nil {
+	shape, dir := verify.Tiny(), filepath.Join(scratch, "model-"+device)
+	if err := verify.WriteModel(dir, shape); err != nil {
 		return err
 	}
 	c := contract.Config{}.WithDefaults().Training
@@ -121,29 +116,4 @@ func train(ctx context.Context, scratch string, m contract.EngineManifest, devic
 		return fmt.Errorf("the loss does not fall: %v", losses)
 	}
 	return nil
-}
-
-func writeModel(dir string, shape model.Config) error {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	data, err := json.Marshal(shape)
-	if err != nil {
-		return err
-	}
-	if err := os.WriteFile(filepath.Join(dir, "config.json"), data, 0o644); err != nil {
-		return err
-	}
-	m, err := model.NewRandom(shape, 1)
-	if err != nil {
-		return err
-	}
-	var infos []weights.TensorInfo
-	for _, spec := range shape.Tensors() {
-		infos = append(infos, weights.TensorInfo{Name: spec.Name, DType: weights.F32, Shape: spec.Shape})
-	}
-	return weights.WriteFloats(filepath.Join(dir, weights.SingleName), infos, func(name string) ([]float32, error) {
-		_, values, err := m.MergedTensor(name)
-		return values, err
-	})
 }

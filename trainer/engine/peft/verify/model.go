@@ -24,7 +24,8 @@ var Shapes = map[string]shape{
 	"1b":   {"TinyLlama-1.1B", func() model.Config { return llama(2048, 5632, 22, 32, 4, 32000) }},
 }
 
-func tiny() model.Config { return llama(64, 96, 2, 4, 2, 64) }
+// Tiny returns the shape of a model that trains within a second.
+func Tiny() model.Config { return llama(64, 96, 2, 4, 2, 64) }
 
 func llama(hidden, inner, layers, heads, kv, vocab int) model.Config {
 	return model.Config{
@@ -34,9 +35,9 @@ func llama(hidden, inner, layers, heads, kv, vocab int) model.Config {
 	}
 }
 
-// writeModel writes a model with random weights, tensor by tensor: the tiny model in F32, a
+// WriteModel writes a model with random weights, tensor by tensor: the tiny model in F32, a
 // larger one in BF16.
-func writeModel(dir string, c model.Config) error {
+func WriteModel(dir string, c model.Config) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("engine verify: %w", err)
 	}

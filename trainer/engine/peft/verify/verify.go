@@ -39,18 +39,18 @@ func Run(ctx context.Context, o Options) (Report, error) {
 		kinds = o.Engine.Devices
 	}
 	small := filepath.Join(o.Scratch, "small")
-	if err := writeModel(small, tiny()); err != nil {
+	if err := WriteModel(small, Tiny()); err != nil {
 		return r, err
 	}
 	o.Progress("native: 20 steps with base_precision f32")
-	want, _, err := losses(ctx, native.Open, spec(o, "cpu", small, tiny(), "f32"), agreeSteps)
+	want, _, err := losses(ctx, native.Open, spec(o, "cpu", small, Tiny(), "f32"), agreeSteps)
 	if err != nil {
 		return r, fmt.Errorf("engine verify: native: %w", err)
 	}
 	big := filepath.Join(o.Scratch, "big")
 	if o.Shape != "none" {
 		o.Progress("writing random weights in the shape of " + Shapes[o.Shape].name)
-		if err := writeModel(big, Shapes[o.Shape].config()); err != nil {
+		if err := WriteModel(big, Shapes[o.Shape].config()); err != nil {
 			return r, err
 		}
 	}
@@ -113,7 +113,7 @@ func tolerance(kind, precision string) float64 {
 
 func check(ctx context.Context, o Options, d *Device, dir, precision string, want []float64) Check {
 	c := Check{Precision: precision, Tolerance: tolerance(d.Kind, precision)}
-	got, info, err := losses(ctx, open(o, d.Kind), spec(o, d.Kind, dir, tiny(), precision), len(want))
+	got, info, err := losses(ctx, open(o, d.Kind), spec(o, d.Kind, dir, Tiny(), precision), len(want))
 	if err != nil {
 		c.Fault = message(err)
 		return c
