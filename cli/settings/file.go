@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -56,9 +57,7 @@ func (s Service) read(path string, all []Service) (map[string]entry, error) {
 			return nil, err
 		}
 		if other.Name == s.Name {
-			for name, e := range inside {
-				outside[name] = e
-			}
+			maps.Copy(outside, inside)
 		}
 	}
 	return outside, nil
@@ -115,7 +114,7 @@ func (r reader) section(s Service, n *yaml.Node, top bool) (map[string]entry, er
 func (r reader) unknown(s Service, name string, top bool) string {
 	names := s.keys()
 	if slices.Contains(names, name+"_file") {
-		return fmt.Sprintf("%s is a secret, and does not belong into this file: write it to a file of its own, and set %s_file to its path", name, name)
+		return fmt.Sprintf("%s is a secret and does not belong in this file: write it to a file of its own, and set %s_file to its path", name, name)
 	}
 	for _, other := range r.all {
 		if slices.Contains(other.keys(), name) {

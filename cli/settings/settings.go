@@ -25,7 +25,7 @@ const AgentDir = "/var/lib/tunemesh/agent"
 // prefix begins the name of each variable.
 const prefix = "TUNEMESH_"
 
-// configFlag names the file. It is no setting itself.
+// configFlag names the file. It is not a setting itself.
 const configFlag = "config"
 
 // Service is a command whose flags are settings.
@@ -40,7 +40,7 @@ type Sources struct {
 	Environ []string
 	// Folders are searched for SERVICE.yaml if no file is named. The first file found counts.
 	Folders []string
-	// Others are variables that begin with TUNEMESH_, but are no settings of a service.
+	// Others are variables that begin with TUNEMESH_, but are not settings of a service.
 	Others []string
 }
 
@@ -157,7 +157,7 @@ func (s Service) Apply(all []Service, from Sources) (Applied, error) {
 			out.Warnings = append(out.Warnings, fmt.Sprintf("every user of this machine can read the secret in %s: run `chmod o-r %s`", now.Where, file))
 		}
 	}
-	out.Warnings = append(out.Warnings, misspelt(from, all)...)
+	out.Warnings = append(out.Warnings, misspelled(from, all)...)
 	return out, errors.Join(mistakes...)
 }
 
@@ -207,8 +207,8 @@ func isLink(variable string) bool {
 	return strings.Contains(variable, "_PORT") || strings.HasSuffix(variable, "_SERVICE_HOST")
 }
 
-// misspelt warns of variables that look like a setting, but are none.
-func misspelt(from Sources, all []Service) []string {
+// misspelled warns of variables that look like a setting but are not.
+func misspelled(from Sources, all []Service) []string {
 	known := slices.Clone(from.Others)
 	for _, s := range all {
 		for _, f := range s.flags() {
@@ -220,17 +220,15 @@ func misspelt(from Sources, all []Service) []string {
 	}
 	known = append(known, Variable(configFlag))
 	slices.Sort(known)
-	known = slices.Compact(known)
-	var out []string
+	var names, out []string
+	for _, k := range slices.Compact(slices.Clone(known)) {
+		names = append(names, strings.ToLower(strings.TrimPrefix(k, prefix)))
+	}
 	for _, kv := range from.Environ {
 		name, _, _ := strings.Cut(kv, "=")
 		short, ours := strings.CutPrefix(name, prefix)
 		if !ours || slices.Contains(known, name) || isLink(name) {
 			continue
-		}
-		var names []string
-		for _, k := range known {
-			names = append(names, strings.ToLower(strings.TrimPrefix(k, prefix)))
 		}
 		if near := contract.Nearest(short, names); len(near) > 0 {
 			out = append(out, fmt.Sprintf("the variable %s has no effect; did you mean %s?", name, prefix+strings.ToUpper(near[0])))
