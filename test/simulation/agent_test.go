@@ -9,10 +9,12 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/client"
+	gossip "github.com/tunemesh/tunemesh/internal/mesh"
 	"github.com/tunemesh/tunemesh/nodeagent"
 )
 
@@ -23,6 +25,7 @@ type agent struct {
 	id      string // the node's id
 	host    *host
 	machine *machine
+	gpus    atomic.Int64 // how many the machine has
 
 	mu    sync.Mutex
 	lives int
@@ -113,20 +116,37 @@ func (a *agent) live(ctx context.Context, l *agentLife) error {
 		}
 	}
 	c := client.New(client.Config{Servers: a.mesh.urls(), Token: member.Credential, Renew: enrol, HTTP: web, UserAgent: a.name})
+	neighbor, err := a.mesh.joinGossip(l.process, a.id, gossip.RoleAgent)
+	if err != nil {
+		return err
+	}
+	defer neighbor.Close()
 	agent, err := nodeagent.New(nodeagent.Config{
 		Dir: dir, Name: a.name, Version: "simulated", Executable: "simulate", Launcher: launches{a.machine, dir, l.process}, HTTP: web,
 		PollSpools: true, FlushInterval: time.Second, ProbeInterval: 15 * time.Second, MinFreeBytes: 1,
-		GPULoads: func(context.Context) []api.GPULoad { return nil },
-		Detect: func(context.Context, string) api.Capability {
-			return api.Capability{OS: "linux", Arch: "amd64", CPU: api.CPU{Model: "simulated", Cores: 4}, MemoryBytes: 64 << 30, DiskBytes: 1 << 40,
-				Engines: []api.Engine{{Name: "native", Available: true, Devices: []string{"cpu"}}}}
-		},
+		GPULoads: a.gpuLoads, Detect: a.detect,
 		Logger: a.mesh.log.With("agent", a.name),
 	}, watchedClient{c, a})
 	if err != nil {
 		return err
 	}
 	return agent.Run(ctx)
+}
+
+func (a *agent) detect(context.Context, string) api.Capability {
+	c := api.Capability{OS: "linux", Arch: "amd64", CPU: api.CPU{Model: "simulated", Cores: 4}, MemoryBytes: 64 << 30, DiskBytes: 1 << 40,
+		Engines: []api.Engine{{Name: "native", Available: true, Devices: []string{"cpu"}}}}
+	for i := range int(a.gpus.Load()) {
+		c.GPUs = append(c.GPUs, api.GPU{Index: i, Kind: "cuda", MemoryBytes: 8 << 30})
+	}
+	return c
+}
+
+func (a *agent) gpuLoads(context.Context) (loads []api.GPULoad) {
+	for i := 0; i < int(a.gpus.Load()) && !a.mesh.noGPULoads.Load(); i++ {
+		loads = append(loads, api.GPULoad{Index: i})
+	}
+	return loads
 }
 
 // kill ends the agent at once. If machine is set, its stages die too.

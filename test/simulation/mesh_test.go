@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tunemesh/tunemesh/controlplane/consensus"
@@ -24,6 +25,8 @@ type mesh struct {
 	agents  []*agent
 	// results names an agent at the moment when it sends the result of an attempt.
 	results chan *agent
+	// noGPULoads hides the GPUs from the agents' measurements of their load.
+	noGPULoads atomic.Bool
 
 	mu     sync.Mutex
 	faults []string          // violations

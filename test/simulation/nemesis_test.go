@@ -200,6 +200,8 @@ func (x *nemesis) net(f fault) (undo func()) {
 		return m.cut(everybody, agent(), false)
 	case cutAgentStore:
 		return m.cut(agent(), []string{storeHost}, true)
+	case cutGossip:
+		return m.agents[f.target].host.blockGossip()
 	case resetConns:
 		m.net.reset(servers[f.target], servers[f.other])
 		return func() {}

@@ -41,6 +41,8 @@ type host struct {
 	// process is the running program, or nil if the machine is down.
 	process   *process
 	listeners map[string]*listener // by port
+	gossip    *gossipSocket
+	noGossip  bool // see blockGossip
 }
 
 // process is one run of a program. Its connections and listeners end with it.

@@ -79,6 +79,7 @@ const (
 	deafAgent     = "an agent hears nobody"
 	cutAgentStore = "an agent is cut off from the stores"
 	lateResult    = "an agent is cut off while its result is on the way"
+	cutGossip     = "an agent is cut off from the gossip"
 )
 
 // weighted is a kind of fault with its relative frequency and its maximum duration in seconds.
@@ -101,6 +102,8 @@ var agentFaults = []weighted{
 	{killAgent, 12, 10}, {rebootAgent, 4, 30}, {cutAgent, 6, 60}, {zombieAgent, 3, 0}, {muteAgent, 4, 60}, {deafAgent, 4, 60}, {cutAgentStore, 3, 30},
 	{lateResult, 4, 0},
 }
+
+var gossipFaults = []weighted{{cutGossip, 1, 60}}
 
 // newPlan creates a plan from the seed alone.
 func newPlan(seed uint64) plan {
@@ -133,6 +136,7 @@ func newPlan(seed uint64) plan {
 			return f
 		})
 	}
+	lane(30*time.Second, func() fault { return p.pick(r, gossipFaults, p.agents) })
 	slices.SortStableFunc(p.faults, func(a, b fault) int { return cmp.Compare(a.at, b.at) })
 	return p
 }

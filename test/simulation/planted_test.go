@@ -118,7 +118,7 @@ func TestASeedAlwaysGivesTheSamePlan(t *testing.T) {
 			kinds[f.kind] = true
 		}
 	}
-	if want := len(serverFaults) + len(netFaults) + len(agentFaults); len(kinds) != want {
+	if want := len(serverFaults) + len(netFaults) + len(agentFaults) + len(gossipFaults); len(kinds) != want {
 		t.Errorf("200 seeds have faults of %d kinds, want %d", len(kinds), want)
 	}
 }

@@ -18,12 +18,13 @@ import (
 	"github.com/tunemesh/tunemesh/controlplane/events"
 	"github.com/tunemesh/tunemesh/controlplane/rest"
 	"github.com/tunemesh/tunemesh/controlplane/state"
+	gossip "github.com/tunemesh/tunemesh/internal/mesh"
 )
 
 const httpPort, raftPort = "7700", "7701"
 
 // server is one server of the control plane through all its restarts. It is built like
-// controlplane.Server, without TLS, gossip and the search for a cluster.
+// controlplane.Server, without TLS and the search for a cluster.
 type server struct {
 	mesh *mesh
 	id   string
@@ -48,6 +49,7 @@ type serverLife struct {
 	clock    func() time.Time
 	raft     *consensus.Node
 	dispatch *dispatch.Dispatcher
+	gossip   *gossip.Mesh
 	rest     *rest.Server
 	http     *http.Server
 	stop     context.CancelFunc
@@ -126,6 +128,10 @@ func (s *server) start() error {
 	if err != nil {
 		return errors.Join(err, l.raft.Close())
 	}
+	if l.gossip, err = m.joinGossip(l.process, s.id, gossip.RoleServer); err != nil {
+		return errors.Join(err, l.raft.Close())
+	}
+	l.gossip.OnLost(l.dispatch.Suspect)
 	ctx, cancel := context.WithCancel(context.Background())
 	l.stop = cancel
 	l.http = rest.NewHTTPServer(l.rest.Handler(), slog.New(slog.DiscardHandler))
@@ -214,7 +220,7 @@ func (l *serverLife) close() error {
 	err := l.http.Close()
 	l.work.Wait()
 	time.Sleep(3 * time.Second)
-	return errors.Join(err, l.raft.Close())
+	return errors.Join(err, l.raft.Close(), l.gossip.Close())
 }
 
 func sleep(ctx context.Context, d time.Duration) bool {
