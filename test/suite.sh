@@ -12,7 +12,7 @@ run() {
 }
 
 # chaos_storms are the tests of test/chaos that take minutes each, not hours.
-chaos_storms='AStorm|Failover|KilledAgents|LinesSurvive|CompleteLoss|Failpoint|Zombie|DiskThatHangs|MembershipHeals|RollingUpgrade|BehindNAT'
+chaos_storms='AStorm|Failover|KilledAgents|LinesSurvive|CompleteLoss|Failpoint|Zombie|DiskThatHangs|MembershipHeals|RollingUpgrade|BehindNAT|GossipFinds'
 
 # engine prints the folder of the engine peft. It installs one if there is none.
 engine() {
