@@ -46,40 +46,35 @@ func (t *term) archiveLoop(ctx context.Context) {
 		w := t.store.Watch(state.TopicTransitions)
 		start := time.Now()
 		now := t.config.Clock()
-		var next time.Time
-		at := func(due time.Time) {
-			if next.IsZero() || due.Before(next) {
-				next = due
-			}
-		}
-		for _, b := range t.archiveWork(&changes, ended, now, at) {
+		var next earliest
+		for _, b := range t.archiveWork(&changes, ended, now, &next) {
 			if ctx.Err() != nil {
 				return
 			}
 			due, anyway := t.archiveDue(b.JobID)
 			if now.Before(due) {
 				ended[b.JobID] = due
-				at(due)
+				next.add(due)
 				continue
 			}
 			done, err := t.archive(ctx, b, !now.Before(anyway))
 			if err != nil && ctx.Err() == nil {
-				t.config.Log.Warn("cannot archive events yet; retrying", "job", b.JobID, "err", err)
+				t.config.Log.Warn("cannot archive events yet; retrying", "job", b.JobID, "error", err)
 			}
 			if !done {
-				at(t.config.Clock().Add(archiveAgain))
+				next.add(t.config.Clock().Add(archiveAgain))
 			}
 		}
-		if !t.sleep(ctx, w, t.archivePoke, next, max(4*time.Since(start), minPause)) {
+		if !t.sleep(ctx, w, t.archivePoke, next.Time, max(4*time.Since(start), minPause)) {
 			return
 		}
 	}
 }
 
 // archiveWork returns the ended jobs that may be due and still have transitions, and those with
-// late lines. It updates ended, and calls at with the due time of each job that it does not
+// late lines. It updates ended, and adds to next the due time of each job that it does not
 // return.
-func (t *term) archiveWork(changes *follower, ended map[string]time.Time, now time.Time, at func(time.Time)) []state.Backlog {
+func (t *term) archiveWork(changes *follower, ended map[string]time.Time, now time.Time, next *earliest) []state.Backlog {
 	view, changed, full := changes.read(t.store)
 	if full {
 		clear(ended)
@@ -93,7 +88,7 @@ func (t *term) archiveWork(changes *follower, ended map[string]time.Time, now ti
 	listed := map[string]bool{}
 	for job, due := range ended {
 		if now.Before(due) {
-			at(due)
+			next.add(due)
 			continue
 		}
 		b, ok := view.Backlog(job)

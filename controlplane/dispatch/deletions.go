@@ -36,12 +36,7 @@ func (t *term) deletionLoop(ctx context.Context) {
 	for {
 		w := t.store.Watch(state.TopicDeletions)
 		now := t.config.Clock()
-		var next time.Time
-		at := func(start time.Time) {
-			if next.IsZero() || start.Before(next) {
-				next = start
-			}
-		}
+		var next earliest
 		var due []state.Deletion
 		for _, d := range t.store.Deletions() {
 			start := notBefore[d.Ref()]
@@ -49,7 +44,7 @@ func (t *term) deletionLoop(ctx context.Context) {
 				start = forget
 			}
 			if now.Before(start) {
-				at(start)
+				next.add(start)
 				continue
 			}
 			due = append(due, d)
@@ -71,17 +66,17 @@ func (t *term) deletionLoop(ctx context.Context) {
 					delete(failures, d.Ref())
 					delete(notBefore, d.Ref())
 				} else if ctx.Err() == nil {
-					t.config.Log.Warn("cannot remove what was deleted; retrying", "kind", d.Kind, "id", d.ID, "err", err)
+					t.config.Log.Warn("cannot remove what was deleted; retrying", "kind", d.Kind, "id", d.ID, "error", err)
 					again := t.config.Clock().Add(max(t.backoff(failures[d.Ref()]), t.config.BackoffBase/2))
 					failures[d.Ref()]++
 					notBefore[d.Ref()] = again
-					at(again)
+					next.add(again)
 				}
 				return nil
 			})
 		}
 		_ = group.Wait()
-		if !t.sleep(ctx, w, nil, next, minPause) {
+		if !t.sleep(ctx, w, nil, next.Time, minPause) {
 			return
 		}
 	}

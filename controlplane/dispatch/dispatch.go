@@ -11,6 +11,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/state"
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 // ErrNotLeading is returned while Run is not running. Ask the leader instead.
@@ -52,7 +53,7 @@ type Observer interface {
 
 // Config configures a Dispatcher. Raft and Store are required. Without Events, state changes
 // are not written to the event log and dead letters have no events. Without Publisher, nothing
-// is published. Zero durations mean the defaults.
+// is published.
 type Config struct {
 	Raft      Raft
 	Store     *state.Store
@@ -72,27 +73,25 @@ type Config struct {
 	// string or a nil Hold allows placements.
 	Hold func() string
 
-	// LeaseTTL is how long a heartbeat is valid (20 s). NewLeaderGrace is how long a new leader
-	// waits for each node's first heartbeat (40 s).
-	LeaseTTL, NewLeaderGrace time.Duration
-	// BackoffBase and BackoffCap limit the wait before a retry (1 s, 60 s).
-	BackoffBase, BackoffCap time.Duration
+	// NewLeaderGrace is how long a new leader waits for each node's first heartbeat; at least two leases.
+	NewLeaderGrace time.Duration
+	// BackoffBase is the longest wait before the first retry; 1 s by default.
+	BackoffBase time.Duration
 }
 
 // HeartbeatInterval is how often an agent sends a heartbeat, unless there are more than 2,500
 // agents.
 const HeartbeatInterval = 5 * time.Second
 
+const (
+	// leaseTTL is how long a heartbeat is valid, and longer in a large mesh.
+	leaseTTL = 20 * time.Second
+	// backoffCap limits the wait before a retry.
+	backoffCap = time.Minute
+)
+
 func (c Config) withDefaults() Config {
-	def := func(d *time.Duration, v time.Duration) {
-		if *d == 0 {
-			*d = v
-		}
-	}
-	def(&c.LeaseTTL, 20*time.Second)
-	def(&c.NewLeaderGrace, 40*time.Second)
-	def(&c.BackoffBase, time.Second)
-	def(&c.BackoffCap, time.Minute)
+	c.BackoffBase = cmp.Or(c.BackoffBase, time.Second)
 	if c.Clock == nil {
 		c.Clock = time.Now
 	}
@@ -152,13 +151,9 @@ func (d *Dispatcher) catchUp(ctx context.Context) error {
 		if err == nil || ctx.Err() != nil {
 			return ctx.Err()
 		}
-		d.config.Log.Warn("the state has not caught up yet; retrying", "err", err)
-		timer := time.NewTimer(200 * time.Millisecond)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
-			return ctx.Err()
+		d.config.Log.Warn("the state has not caught up yet; retrying", "error", err)
+		if err := wait.Sleep(ctx, 200*time.Millisecond); err != nil {
+			return err
 		}
 	}
 }
@@ -169,7 +164,7 @@ func (d *Dispatcher) leading() *term {
 	return d.term
 }
 
-// Heartbeat renews a node's lease and returns which of its fences are stale. The reply also
+// Heartbeat renews a node's lease and returns which of its fences are stale. The response also
 // says whether the node must register, because it is unknown or its capability has changed.
 func (d *Dispatcher) Heartbeat(nodeID string, h api.Heartbeat) (api.HeartbeatReply, error) {
 	t := d.leading()

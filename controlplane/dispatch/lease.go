@@ -65,9 +65,9 @@ func Interval(nodes int) time.Duration {
 }
 
 // pace returns the heartbeat interval and the lease duration for that many nodes.
-func pace(c Config, nodes int) (interval, ttl time.Duration) {
+func pace(nodes int) (interval, ttl time.Duration) {
 	interval = Interval(nodes)
-	return interval, max(c.LeaseTTL, 4*interval)
+	return interval, max(leaseTTL, 4*interval)
 }
 
 func (t *term) nodes() int {
@@ -83,7 +83,7 @@ func (t *term) heartbeat(nodeID string, h api.Heartbeat) api.HeartbeatReply {
 		return api.HeartbeatReply{}
 	}
 	reply := api.HeartbeatReply{Registered: node.Digest == h.Digest}
-	reply.HeartbeatInterval, reply.LeaseTTL = pace(t.config, t.nodes())
+	reply.HeartbeatInterval, reply.LeaseTTL = pace(t.nodes())
 	for _, fence := range h.Fences {
 		a, err := view.Attempt(fence)
 		if err != nil || a.NodeID != nodeID || a.State.Terminal() && !view.MaySave(fence) {
@@ -105,7 +105,7 @@ func (t *term) heartbeat(nodeID string, h api.Heartbeat) api.HeartbeatReply {
 	}
 	l.load, l.waits = h.Load, h.Waits
 	t.heard(l, now)
-	// Never shorten what an earlier reply granted.
+	// Never shorten what an earlier response granted.
 	if expires := now.Add(reply.LeaseTTL); !l.seen || expires.After(l.expires) {
 		l.expires = expires
 	}
@@ -154,16 +154,10 @@ type leaseChanges struct {
 	unknown, back []uint64
 	lost          []state.Loss
 	// next is when the next lease or disconnect grace ends; zero for never.
-	next time.Time
+	next earliest
 }
 
 func (v *leaseChanges) empty() bool { return len(v.unknown)+len(v.back)+len(v.lost) == 0 }
-
-func (v *leaseChanges) by(at time.Time) {
-	if v.next.IsZero() || at.Before(v.next) {
-		v.next = at
-	}
-}
 
 func (t *term) leaseLoop(ctx context.Context) {
 	for {
@@ -173,13 +167,13 @@ func (t *term) leaseLoop(ctx context.Context) {
 		err := t.proposeLeaseChanges(ctx, v, now)
 		switch {
 		case err != nil && ctx.Err() == nil:
-			t.config.Log.Warn("cannot record attempts on disconnected nodes as unknown or lost; retrying", "err", err)
-			v.by(now.Add(time.Second))
+			t.config.Log.Warn("cannot record attempts on disconnected nodes as unknown or lost; retrying", "error", err)
+			v.next.add(now.Add(time.Second))
 		case !v.empty():
 			// A grace of zero ends at once.
-			v.next = now
+			v.next.add(now)
 		}
-		if !t.sleep(ctx, w, t.leasePoke, v.next, 50*time.Millisecond) {
+		if !t.sleep(ctx, w, t.leasePoke, v.next.Time, 50*time.Millisecond) {
 			return
 		}
 	}
@@ -196,7 +190,7 @@ func (t *term) checkLeases(now time.Time) leaseChanges {
 	for id, l := range t.leases {
 		switch {
 		case now.Before(l.ends()):
-			v.by(l.ends())
+			v.next.add(l.ends())
 			if l.back {
 				back = append(back, id)
 			}
@@ -255,7 +249,7 @@ func (t *term) checkSilentNode(view state.View, node string, since, now time.Tim
 		grace := stage.DisconnectGrace()
 		until := since.Add(grace)
 		if now.Before(until) {
-			v.by(until)
+			v.next.add(until)
 			continue
 		}
 		reason := "its node is disconnected"

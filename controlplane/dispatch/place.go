@@ -38,7 +38,7 @@ func (t *term) placeLoop(ctx context.Context) {
 		t.remember(decision)
 		next := decision.NextAt
 		if err := t.place(ctx, decision.Placements); err != nil && ctx.Err() == nil {
-			t.config.Log.Warn("cannot record placements; retrying", "err", err)
+			t.config.Log.Warn("cannot record placements; retrying", "error", err)
 			next = t.config.Clock().Add(time.Second)
 		} else if len(decision.Placements) > perRound {
 			next = t.config.Clock()
@@ -261,7 +261,7 @@ func (t *term) place(ctx context.Context, placements []scheduler.Placement) erro
 }
 
 // perBatch is the number of placements in one entry. They are sorted by node, so that a node
-// gets its attempts with one reply to its poll.
+// gets its attempts with one response to its poll.
 const perBatch = 128
 
 func batched(list []scheduler.Placement) iter.Seq[[]scheduler.Placement] {
@@ -296,7 +296,7 @@ func (t *term) proposeEntry(ctx context.Context, batch []scheduler.Placement) er
 			t.config.Log.Debug("placed", "job", p.JobID, "stage", p.Stage, "node", p.NodeID, "fence", result.Placed[i].Fence)
 		case errors.As(err, &refused):
 			t.config.Observer.Refused()
-			t.config.Log.Debug("placement refused: the state has changed", "job", p.JobID, "stage", p.Stage, "node", p.NodeID, "err", err)
+			t.config.Log.Debug("placement refused: the state has changed", "job", p.JobID, "stage", p.Stage, "node", p.NodeID, "error", err)
 		}
 	}
 	if errors.As(err, &refused) {

@@ -61,7 +61,7 @@ func (t *term) projectLoop(ctx context.Context) {
 				case err != nil:
 					failed[b.JobID] = true
 					if ctx.Err() == nil {
-						t.config.Log.Warn("cannot write state changes to the event log; retrying", "job", b.JobID, "err", err)
+						t.config.Log.Warn("cannot write state changes to the event log; retrying", "job", b.JobID, "error", err)
 						again = t.config.Clock().Add(time.Second)
 					}
 				case b.Terminal:
@@ -115,7 +115,7 @@ func (t *term) project(ctx context.Context, b state.Backlog, wants uint64) (uint
 			return wants, err
 		}
 		if now <= wants {
-			return wants, fmt.Errorf("dispatch: the event log still asks for transition %d after getting %d to %d", now, first, first+uint64(len(events))-1)
+			return wants, fmt.Errorf("dispatch: the event log still needs transition %d after getting %d to %d", now, first, first+uint64(len(events))-1)
 		}
 		wants = now
 	}

@@ -26,13 +26,11 @@ func (t *term) publishLoop(ctx context.Context) {
 	for {
 		w := t.store.Watch(state.TopicUnpublished)
 		now := t.config.Clock()
-		var next time.Time
+		var next earliest
 		var due []api.Stage
 		for _, s := range t.store.UnpublishedStages() {
 			if at := notBefore[refOf(s)]; now.Before(at) {
-				if next.IsZero() || at.Before(next) {
-					next = at
-				}
+				next.add(at)
 				continue
 			}
 			due = append(due, s)
@@ -45,15 +43,13 @@ func (t *term) publishLoop(ctx context.Context) {
 			at := t.config.Clock().Add(max(t.backoff(failures[ref]), t.config.BackoffBase/2))
 			failures[ref]++
 			notBefore[ref] = at
-			if next.IsZero() || at.Before(next) {
-				next = at
-			}
+			next.add(at)
 		}
 		if len(done) > 0 {
 			_ = failpoint.At(failpoint.AfterArtifactsPublished)
 			if _, err := t.config.Raft.Apply(ctx, state.MarkPublished{Stages: done, At: t.config.Clock().UTC()}); err != nil && ctx.Err() == nil {
-				t.config.Log.Warn("cannot record published stages; retrying", "err", err)
-				next = t.config.Clock().Add(time.Second)
+				t.config.Log.Warn("cannot record published stages; retrying", "error", err)
+				next.add(t.config.Clock().Add(time.Second))
 			} else {
 				for _, ref := range done {
 					delete(failures, ref)
@@ -61,7 +57,7 @@ func (t *term) publishLoop(ctx context.Context) {
 				}
 			}
 		}
-		if !t.sleep(ctx, w, nil, next, minPause) {
+		if !t.sleep(ctx, w, nil, next.Time, minPause) {
 			return
 		}
 	}
@@ -85,7 +81,7 @@ func (t *term) publish(ctx context.Context, stages []api.Stage) (done, failed []
 			defer mu.Unlock()
 			if err != nil {
 				failed = append(failed, refOf(s))
-				t.config.Log.Warn("cannot publish artifacts under their well-known names; retrying", "job", s.JobID, "stage", s.Name, "fence", s.Fence, "err", err)
+				t.config.Log.Warn("cannot publish artifacts under their well-known names; retrying", "job", s.JobID, "stage", s.Name, "fence", s.Fence, "error", err)
 			} else {
 				done = append(done, refOf(s))
 			}

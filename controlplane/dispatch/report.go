@@ -81,7 +81,7 @@ func (t *term) prepare(ctx context.Context, fence uint64, r api.AttemptReport) s
 	if final && t.config.Events != nil {
 		events, err := t.config.Events.Last(ctx, a.JobID, fence, lastEvents)
 		if err != nil {
-			t.config.Log.Warn("cannot read the last events for the dead letter", "job", a.JobID, "stage", a.Stage, "fence", fence, "err", err)
+			t.config.Log.Warn("cannot read the last events for the dead letter", "job", a.JobID, "stage", a.Stage, "fence", fence, "error", err)
 		}
 		p.LastEvents = newestWithin(events, lastEventBytes)
 	}
@@ -103,7 +103,7 @@ func newestWithin(events []api.Event, size int) []api.Event {
 // So attempts that failed together do not all retry together (Brooker, "Exponential Backoff And
 // Jitter", AWS 2015).
 func (t *term) backoff(failures int) time.Duration {
-	most := math.Min(float64(t.config.BackoffBase)*math.Exp2(float64(failures)), float64(t.config.BackoffCap))
+	most := math.Min(float64(t.config.BackoffBase)*math.Exp2(float64(failures)), float64(backoffCap))
 	return time.Duration(t.config.Rand() * most)
 }
 

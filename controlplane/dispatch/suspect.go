@@ -22,8 +22,8 @@ func (d *Dispatcher) Suspect(nodeID string) {
 	}
 }
 
-// Polling records that a node has sent a poll for assignments. The poll must be answered when the
-// channel is closed, even if nothing has changed.
+// Polling records that a node has sent a poll for assignments. The poll must end when the channel
+// is closed, even if nothing has changed.
 func (d *Dispatcher) Polling(nodeID string) <-chan struct{} {
 	d.mu.Lock()
 	defer d.mu.Unlock()

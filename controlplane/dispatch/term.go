@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/controlplane/state"
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 // term holds the loops and the memory of one period as the leader.
@@ -43,7 +44,7 @@ func newTerm(c Config) *term {
 		archivePoke: make(chan struct{}, 1), late: map[string]time.Time{},
 	}
 	nodes := c.Store.Nodes()
-	_, ttl := pace(c, len(nodes))
+	_, ttl := pace(len(nodes))
 	for _, n := range nodes {
 		t.leases[n.ID] = &lease{expires: t.started.Add(max(c.NewLeaderGrace, 2*ttl))}
 	}
@@ -74,6 +75,15 @@ func (t *term) run(ctx context.Context) error {
 	return ctx.Err()
 }
 
+// earliest is the first of the times at which a loop must run again; zero for never.
+type earliest struct{ time.Time }
+
+func (e *earliest) add(at time.Time) {
+	if e.IsZero() || at.Before(e.Time) {
+		e.Time = at
+	}
+}
+
 // poke wakes a loop. Several pokes before it wakes count as one.
 func poke(ch chan struct{}) {
 	select {
@@ -86,20 +96,12 @@ func poke(ch chan struct{}) {
 // a change in w, a poke, or the time at (zero means never). It reports whether the term
 // continues.
 func (t *term) sleep(ctx context.Context, w state.Watch, poked <-chan struct{}, at time.Time, pause time.Duration) bool {
-	if pause > 0 {
-		timer := time.NewTimer(pause)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
-			return false
-		}
+	if wait.Sleep(ctx, pause) != nil {
+		return false
 	}
 	var due <-chan time.Time
 	if !at.IsZero() {
-		timer := time.NewTimer(max(at.Sub(t.config.Clock()), 0))
-		defer timer.Stop()
-		due = timer.C
+		due = time.After(at.Sub(t.config.Clock()))
 	}
 	watching, cancel := context.WithCancel(ctx)
 	changed := w.Chan(watching)

@@ -43,7 +43,7 @@ type Config struct {
 	// RejoinInterval is how often members join peers that are not visible, because memberlist does
 	// not recover from a partition by itself (memberlist#222). The default of 3 s lets the
 	// membership recover within 10 s of a partition healing, although each address that does not
-	// answer takes 2 s.
+	// respond takes 2 s.
 	RejoinInterval time.Duration
 	// SyncInterval is how often the full state is exchanged with a random member, and so how long a
 	// document may take to arrive. The default is 30 s, and more in a large mesh.
@@ -113,7 +113,7 @@ func Open(c Config) (*Mesh, error) {
 	}
 	mc.Keyring, mc.Transport = m.keys, c.Transport
 	mc.Delegate, mc.Events = m.state, m.state
-	// An address that does not answer must not delay the others for the default 10 s.
+	// An address that does not respond must not delay the others for the default 10 s.
 	mc.TCPTimeout = joinTimeout
 	// Names are ids derived from keys, so a member with a dead member's name is the same member at
 	// a new address. By default, others would ignore it for 30 s.
