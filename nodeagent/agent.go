@@ -2,7 +2,6 @@ package nodeagent
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -35,7 +34,7 @@ type Agent struct {
 
 	mu      sync.Mutex
 	runners map[uint64]*runner
-	// finished are attempts that are over. An assignments reply that was sent before their
+	// finished are attempts that are over. A list of assignments that was sent before their
 	// report may still contain them.
 	finished map[uint64]bool
 	running  sync.WaitGroup // runners
@@ -174,7 +173,7 @@ func (a *Agent) recover(work context.Context) error {
 		if rec.Phase == phasePrepare {
 			h, err := a.launcher.Find(p.launch())
 			if err != nil {
-				log.Info("attempt was not launched before the restart", "job", rec.Assignment.JobID, "stage", rec.Assignment.Stage.Name, "why", err)
+				log.Info("attempt was not launched before the restart", "job", rec.Assignment.JobID, "stage", rec.Assignment.Stage.Name, "error", err)
 				_ = stagefile.RemoveAll(p.root)
 				continue
 			}
@@ -226,47 +225,4 @@ func (a *Agent) fences() []uint64 {
 		out = append(out, f)
 	}
 	return out
-}
-
-// isStale reports whether an error means that the control plane has given up on the attempt. An
-// unknown fence means the same.
-func isStale(err error) bool {
-	var p *api.Problem
-	return errors.As(err, &p) && (p.Type == api.ProblemStaleFence || p.Type == api.ProblemNotFound)
-}
-
-// isNotStored reports whether an error means that the object store lacks uploaded files.
-func isNotStored(err error) bool {
-	var p *api.Problem
-	return errors.As(err, &p) && p.Type == api.ProblemNotStored
-}
-
-// isRefused reports whether it is pointless to repeat a call unchanged.
-func isRefused(err error) bool {
-	var p *api.Problem
-	if !errors.As(err, &p) {
-		return false
-	}
-	switch p.Status {
-	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity:
-		return true
-	}
-	return p.Type == api.ProblemInvalid
-}
-
-// sleep waits for d. It returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return true
-	}
-}
-
-// backoff returns the pause after the n-th failure in a row, counted from 0.
-func (a *Agent) backoff(n int) time.Duration {
-	return min(a.cfg.RetryBase<<min(n, 10), a.cfg.RetryMax)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/internal/failpoint"
+	"github.com/tunemesh/tunemesh/internal/wait"
 	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
@@ -30,7 +31,7 @@ func (a *Agent) followAssignments(ctx, work context.Context, registered <-chan s
 		}
 		if err != nil {
 			a.cfg.Logger.Debug("cannot get assignments; retrying", "error", err)
-			sleep(ctx, a.backoff(failures))
+			_ = wait.Sleep(ctx, a.backoff(failures))
 			failures++
 			continue
 		}
@@ -89,7 +90,7 @@ func (a *Agent) accept(work context.Context, as api.Assignment) {
 		err = failpoint.At(failpoint.AfterAttemptRecorded)
 	}
 	if err != nil {
-		// The attempt stays assigned, so it is tried again with the next reply. If it never
+		// The attempt stays assigned, so it is tried again with the next response. If it never
 		// runs, the control plane gives up on it.
 		log.Error("cannot start attempt", "error", err)
 		return

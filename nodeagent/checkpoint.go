@@ -8,6 +8,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/transfer"
 	"github.com/tunemesh/tunemesh/internal/failpoint"
+	"github.com/tunemesh/tunemesh/internal/wait"
 	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
@@ -51,14 +52,14 @@ func (r *runner) copyCheckpoints(ctx context.Context, noMore <-chan struct{}) {
 			if err := r.sent.forget(name); err != nil {
 				r.log.Warn("cannot save the list of uploaded files", "error", err)
 			}
-			if !sleep(ctx, r.a.backoff(failures)) {
+			if wait.Sleep(ctx, r.a.backoff(failures)) != nil {
 				return
 			}
 			continue
 		case errors.Is(err, transfer.ErrChanged) && failures < 3, !errors.Is(err, fs.ErrNotExist) && !isRefused(err) && failures < maxResends:
 			failures++
 			r.log.Warn("cannot upload checkpoint; retrying", "checkpoint", name, "error", err)
-			if !sleep(ctx, r.a.backoff(failures)) {
+			if wait.Sleep(ctx, r.a.backoff(failures)) != nil {
 				return
 			}
 			continue

@@ -41,7 +41,7 @@ type ControlPlane interface {
 	// NextRequest waits for a request to the model that an attempt serves. Its id is empty if there
 	// is none in time.
 	NextRequest(ctx context.Context, fence uint64, wait time.Duration) (api.ServingRequest, error)
-	// AnswerRequest streams the answer to a request.
+	// AnswerRequest streams the response to a request.
 	AnswerRequest(ctx context.Context, fence uint64, id string, status int, kind string, body io.Reader) error
 	// ReportAttempt reports an attempt's start or end.
 	ReportAttempt(ctx context.Context, fence uint64, r api.AttemptReport) error
@@ -138,7 +138,7 @@ type Config struct {
 	// MetricsAddr is the address of /metrics, which the control plane passes on to Prometheus;
 	// empty if there is none.
 	MetricsAddr string
-	// OnRegistered is called after every registration. The reply has the peers and the key
+	// OnRegistered is called after every registration. The response has the peers and the key
 	// for the gossip. It must not block.
 	OnRegistered func(api.RegistrationReply)
 	// GossipKeys returns the digest of this machine's gossip keys, which is sent with every

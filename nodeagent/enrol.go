@@ -76,18 +76,17 @@ func Enrol(ctx context.Context, id Identity, name string, cp Enroller) (api.Enro
 	for n := 1; ; n++ {
 		challenge, err := cp.Challenge(ctx, id.NodeID)
 		if err != nil {
-			return api.EnrolReply{}, fmt.Errorf("nodeagent: enrol: %w", err)
+			return api.EnrolReply{}, fmt.Errorf("nodeagent: enroll: %w", err)
 		}
 		reply, err := cp.Enrol(ctx, id.NodeID, api.EnrolRequest{
 			Name: name, PublicKey: id.Public(), Challenge: challenge.Challenge,
 			Signature: ed25519.Sign(id.Private, api.EnrolMessage(id.NodeID, challenge.Challenge)),
 		})
-		var p *api.Problem
-		if errors.As(err, &p) && p.Type == api.ProblemChallenge && n < enrolTries {
+		if problemOf(err).Type == api.ProblemChallenge && n < enrolTries {
 			continue
 		}
 		if err != nil {
-			return reply, fmt.Errorf("nodeagent: enrol: %w", err)
+			return reply, fmt.Errorf("nodeagent: enroll: %w", err)
 		}
 		return reply, nil
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/shirou/gopsutil/v4/disk"
 
+	"github.com/tunemesh/tunemesh/internal/wait"
 	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
@@ -31,7 +32,7 @@ func (a *Agent) collectGarbage(ctx context.Context) {
 			free = int64(usage.Free)
 		}
 		a.collect(time.Now(), free >= 0 && free < a.cfg.MinFreeBytes)
-		if !sleep(ctx, gcInterval) {
+		if wait.Sleep(ctx, gcInterval) != nil {
 			return
 		}
 	}

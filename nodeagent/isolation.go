@@ -61,7 +61,7 @@ func findIsolation(ctx context.Context, c Config, l launcher.Launcher) isolation
 			return isolation{users: true, landlock: version > 0, limits: true, report: api.Isolation{Level: api.IsolationFull, Detail: detail}}
 		}
 		noUser = err.Error()
-		c.Logger.Info("stages do not run as their own users", "why", err)
+		c.Logger.Info("stages do not run as their own users", "error", err)
 	}
 	why := "this kernel has no Landlock, and the agent does not run as root"
 	if noUser != "" {

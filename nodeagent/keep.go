@@ -16,6 +16,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/internal/atomicfile"
 	"github.com/tunemesh/tunemesh/internal/failpoint"
+	"github.com/tunemesh/tunemesh/internal/wait"
 	"github.com/tunemesh/tunemesh/nodeagent/spool"
 	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
@@ -87,7 +88,7 @@ func (r *runner) beginSpool(root string) error {
 
 // keepSpools looks after the output of ended attempts until ctx ends.
 func (a *Agent) keepSpools(ctx context.Context) {
-	for sleep(ctx, a.cfg.ProbeInterval) {
+	for wait.Sleep(ctx, a.cfg.ProbeInterval) == nil {
 		list, err := a.listSpools()
 		if err != nil {
 			a.cfg.Logger.Warn("cannot list kept spools", "error", err)

@@ -3,12 +3,12 @@ package nodeagent
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/internal/wait"
 	"github.com/tunemesh/tunemesh/nodeagent/capability"
 )
 
@@ -191,8 +191,7 @@ func (a *Agent) heartbeat(ctx context.Context, c api.Capability, load api.NodeLo
 	}
 	reply, err := a.cp.Heartbeat(ctx, a.id.NodeID, h)
 	if err != nil {
-		var p *api.Problem
-		return !errors.As(err, &p) || p.Type != api.ProblemNotFound, err
+		return problemOf(err).Type != api.ProblemNotFound, err
 	}
 	a.lease.renew(sent, reply.LeaseTTL, reply.HeartbeatInterval)
 	a.mu.Lock()
@@ -208,7 +207,7 @@ func (a *Agent) heartbeat(ctx context.Context, c api.Capability, load api.NodeLo
 // watchLease stops attempts when the lease ends by the agent's own clock. It has its own
 // goroutine, because a heartbeat may hang at that time.
 func (a *Agent) watchLease(ctx context.Context) {
-	for sleep(ctx, time.Second) {
+	for wait.Sleep(ctx, time.Second) == nil {
 		a.mu.Lock()
 		for _, r := range a.runners {
 			if a.lease.lapsed(r.as.Stage.DisconnectGrace()) {

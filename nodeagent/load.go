@@ -11,6 +11,7 @@ import (
 	"github.com/shirou/gopsutil/v4/mem"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 // loadMeter measures the CPU load since its last call. It keeps its own last reading, because
@@ -68,7 +69,7 @@ func (s *sampler) run(ctx context.Context, dir string, gpus func(context.Context
 		if !slices.EqualFunc(before, now, func(a, b api.GPULoad) bool { return a.Index == b.Index }) {
 			poke(s.gpusChanged)
 		}
-		if !sleep(ctx, loadInterval) {
+		if wait.Sleep(ctx, loadInterval) != nil {
 			return
 		}
 	}

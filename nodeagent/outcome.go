@@ -15,6 +15,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/internal/failpoint"
+	"github.com/tunemesh/tunemesh/internal/human"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
 	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
@@ -230,7 +231,8 @@ func (r *runner) crash(exit launcher.Exit, why reason) *api.StageError {
 	detail := contract.LastLines(lines)
 	switch {
 	case exit.OOMKilled || containsAny(lines, "out of memory", "Cannot allocate memory", "memory exhausted", "MemoryError"):
-		e := failure(contract.ClassResources, "OUT_OF_MEMORY", "the stage ran out of memory after using %d MiB and ended with %s%s", exit.MaxRSS>>20, ending(exit), detail)
+		e := failure(contract.ClassResources, "OUT_OF_MEMORY", "the stage ran out of memory after using %s and ended with %s%s",
+			human.Memory(exit.MaxRSS), ending(exit), detail)
 		e.Hint = "use a smaller batch or model, or raise the memory in the stage's requirements"
 		return e
 	case containsAny(lines, fullDiskTexts...):

@@ -14,6 +14,7 @@ import (
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/internal/failpoint"
 	"github.com/tunemesh/tunemesh/internal/tracing"
+	"github.com/tunemesh/tunemesh/internal/wait"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
 	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
@@ -105,7 +106,7 @@ func (r *runner) stop(why reason) {
 		close(r.stale)
 	}
 	if first || why == reasonStale {
-		r.log.Info("stopping attempt", "why", why)
+		r.log.Info("stopping attempt", "reason", why)
 	}
 }
 
@@ -457,17 +458,14 @@ func (r *runner) reportRunning(ctx context.Context, ended <-chan struct{}) {
 			// If the attempt really is stale, the next call says so.
 			r.stop(reasonCancelled)
 		}
-		if err == nil || isStale(err) || isRefused(err) {
+		if err == nil || isFinal(err) {
 			return
 		}
-		timer := time.NewTimer(r.a.backoff(n))
 		select {
-		case <-timer.C:
+		case <-time.After(r.a.backoff(n)):
 		case <-ended:
-			timer.Stop()
 			return
 		case <-ctx.Done():
-			timer.Stop()
 			return
 		}
 	}
@@ -507,7 +505,7 @@ func (r *runner) report(ctx context.Context, final bool) error {
 		default:
 			r.log.Debug("cannot send report; retrying", "error", err)
 		}
-		if !sleep(ctx, r.a.backoff(n)) {
+		if wait.Sleep(ctx, r.a.backoff(n)) != nil {
 			return context.Cause(ctx)
 		}
 	}
@@ -518,12 +516,9 @@ func (r *runner) report(ctx context.Context, final bool) error {
 func (r *runner) confirmStop(work context.Context) {
 	ctx, cancel := context.WithTimeout(work, confirmTime)
 	defer cancel()
-	for n := 0; ; n++ {
-		err := r.a.cp.ReportAttempt(ctx, r.as.Fence, api.AttemptReport{State: api.AttemptCancelled})
-		if err == nil || isStale(err) || isRefused(err) || !sleep(ctx, r.a.backoff(n)) {
-			return
-		}
-	}
+	_, _ = retry(ctx, r.a, isFinal, func() (any, error) {
+		return nil, r.a.cp.ReportAttempt(ctx, r.as.Fence, api.AttemptReport{State: api.AttemptCancelled})
+	})
 }
 
 // clear deletes the attempt's files but keeps its output.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/wait"
 	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
@@ -43,7 +44,7 @@ func (r *runner) passRequests(ctx context.Context, ended <-chan struct{}) {
 		case isStale(err):
 			return // the heartbeat stops the stage
 		case err != nil:
-			sleep(ctx, r.a.backoff(failures))
+			_ = wait.Sleep(ctx, r.a.backoff(failures))
 			failures++
 			continue
 		}
@@ -54,24 +55,24 @@ func (r *runner) passRequests(ctx context.Context, ended <-chan struct{}) {
 	cancel()
 }
 
-// awaitServing returns where the stage answers, once it does.
+// awaitServing returns where the stage listens, once it does.
 func (r *runner) awaitServing(ctx context.Context) (to contract.Serving, ok bool) {
 	for {
 		data, err := stagefile.ReadFile(filepath.Join(r.p.scratch(), contract.ServingFile))
 		if err == nil && json.Unmarshal(data, &to) == nil {
 			return to, true
 		}
-		if !sleep(ctx, servingPoll) {
+		if wait.Sleep(ctx, servingPoll) != nil {
 			return to, false
 		}
 	}
 }
 
-// pass sends a request to the stage, and its answer to the control plane as it arrives.
+// pass sends a request to the stage, and its response to the control plane as it arrives.
 func (r *runner) pass(ctx context.Context, to contract.Serving, request api.ServingRequest) {
 	ctx, cancel := context.WithCancel(ctx) // if the client has gone, the stage stops computing
 	defer cancel()
-	status, kind, body := http.StatusBadGateway, "application/json", io.Reader(bytes.NewReader([]byte(`{"error":{"message":"the model does not answer","code":502}}`)))
+	status, kind, body := http.StatusBadGateway, "application/json", io.Reader(bytes.NewReader([]byte(`{"error":{"message":"the model does not respond","code":502}}`)))
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, to.URL, bytes.NewReader(request.Body))
 	if err == nil {
 		req.Header.Set("Authorization", "Bearer "+to.Secret)
@@ -86,7 +87,7 @@ func (r *runner) pass(ctx context.Context, to contract.Serving, request api.Serv
 		r.log.Warn("cannot pass a request to the served model", "error", err)
 	}
 	if err := r.a.cp.AnswerRequest(ctx, r.as.Fence, request.ID, status, kind, body); err != nil && ctx.Err() == nil {
-		r.log.Debug("an answer of the served model did not arrive", "error", err)
+		r.log.Debug("a response of the served model did not arrive", "error", err)
 	}
 }
 

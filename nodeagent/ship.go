@@ -11,6 +11,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/internal/failpoint"
+	"github.com/tunemesh/tunemesh/internal/wait"
 	"github.com/tunemesh/tunemesh/nodeagent/spool"
 )
 
@@ -85,7 +86,7 @@ func (r *runner) shipEvents(ctx context.Context, ended <-chan struct{}) error {
 		// Without a control plane nothing can be reported either, and a last checkpoint may be in the rest.
 		for away := true; away; {
 			away = unreachable.Load()
-			if !sleep(ctx, min(lastLinesTime, r.a.cfg.StopGrace)) {
+			if wait.Sleep(ctx, min(lastLinesTime, r.a.cfg.StopGrace)) != nil {
 				return
 			}
 			away = away || unreachable.Load()
@@ -123,12 +124,12 @@ func (r *runner) sendLines(ctx context.Context, ended <-chan struct{}, unreachab
 	poll := r.a.cfg.FlushInterval
 	var grew <-chan struct{}
 	if r.a.cfg.PollSpools {
-		r.log.Debug("polling the spool", "why", "PollSpools is set")
+		r.log.Debug("polling the spool", "reason", "PollSpools is set")
 	} else if watch, err := spool.NewWatch(r.p.events()); err == nil {
 		defer watch.Close()
 		grew, poll = watch.Grew(), max(poll, watchedPoll)
 	} else {
-		r.log.Debug("polling the spool", "why", err)
+		r.log.Debug("polling the spool", "error", err)
 	}
 	s := r.newShipper(reader)
 	ticker := time.NewTicker(poll)
@@ -166,12 +167,12 @@ func (r *runner) sendLines(ctx context.Context, ended <-chan struct{}, unreachab
 			failures = 0
 			s.dropOverLimit(r.a.cfg.SpoolBytes)
 			if len(s.batch) == 0 && !over {
-				sleep(ctx, batchPause-time.Since(sent))
+				_ = wait.Sleep(ctx, batchPause-time.Since(sent))
 			}
 			continue
 		}
 		s.dropOverLimit(r.a.cfg.SpoolBytes)
-		if !sleep(ctx, r.a.backoff(failures)) {
+		if wait.Sleep(ctx, r.a.backoff(failures)) != nil {
 			return context.Cause(ctx)
 		}
 		failures++

@@ -172,23 +172,15 @@ func (r *runner) linksFor(ctx context.Context, checkpoint string, files []localF
 	for _, f := range files {
 		req.Files = append(req.Files, f.UploadFile)
 	}
-	for n := 0; ; n++ {
-		reply, err := r.a.cp.RequestUploads(ctx, r.as.Fence, req)
-		switch {
-		case err == nil && len(reply.Files) == len(files):
-			return reply.Files, nil
-		case err == nil:
-			return nil, fmt.Errorf("nodeagent: the control plane returned %d upload URLs for %d files", len(reply.Files), len(files))
-		case isStale(err):
-			r.stop(reasonStale)
-			return nil, errStale
-		case isRefused(err):
-			return nil, err
-		}
-		if !sleep(ctx, r.a.backoff(n)) {
-			return nil, context.Cause(ctx)
-		}
+	reply, err := retry(ctx, r.a, isFinal, func() (api.UploadReply, error) { return r.a.cp.RequestUploads(ctx, r.as.Fence, req) })
+	switch {
+	case isStale(err):
+		r.stop(reasonStale)
+		return nil, errStale
+	case err == nil && len(reply.Files) != len(files):
+		return nil, fmt.Errorf("nodeagent: the control plane returned %d upload URLs for %d files", len(reply.Files), len(files))
 	}
+	return reply.Files, err
 }
 
 // put uploads one file with a single PUT and retries, with new URLs if necessary.
@@ -251,49 +243,43 @@ type attemptParts struct {
 
 // Begin implements transfer.Planner.
 func (p *attemptParts) Begin(ctx context.Context, id string) (api.Multipart, error) {
-	m, err := p.ask(ctx, api.MultipartBegin, id, nil)
+	m, err := p.request(ctx, api.MultipartBegin, id, nil)
 	p.file = m.File
 	return m, err
 }
 
 // Links implements transfer.Planner.
 func (p *attemptParts) Links(ctx context.Context, id string, parts []api.UploadPart) ([]api.UploadPart, error) {
-	m, err := p.ask(ctx, api.MultipartLinks, id, parts)
+	m, err := p.request(ctx, api.MultipartLinks, id, parts)
 	return m.Parts, err
 }
 
 // Complete implements transfer.Planner.
 func (p *attemptParts) Complete(ctx context.Context, id string) error {
-	_, err := p.ask(ctx, api.MultipartComplete, id, nil)
+	_, err := p.request(ctx, api.MultipartComplete, id, nil)
 	return err
 }
 
 // Abort implements transfer.Planner.
 func (p *attemptParts) Abort(ctx context.Context, id string) error {
-	_, err := p.ask(ctx, api.MultipartAbort, id, nil)
+	_, err := p.request(ctx, api.MultipartAbort, id, nil)
 	return err
 }
 
-// ask performs one step and retries until there is an answer.
-func (p *attemptParts) ask(ctx context.Context, step api.MultipartStep, id string, parts []api.UploadPart) (api.Multipart, error) {
+// request performs one step and retries until there is a response.
+func (p *attemptParts) request(ctx context.Context, step api.MultipartStep, id string, parts []api.UploadPart) (api.Multipart, error) {
 	req := p.req
 	req.UploadID, req.Parts = id, parts
 	begin := time.Now()
-	for n := 0; ; n++ {
-		m, err := p.r.a.cp.Multipart(ctx, p.r.as.Fence, step, req)
-		var problem *api.Problem
-		switch {
-		case err == nil:
-			return m, nil
-		case !errors.As(err, &problem): // no response
-		case problem.Type == api.ProblemStaleFence:
-			p.r.stop(reasonStale)
-			return m, errStale
-		case isNotStored(err), isRefused(err), time.Since(begin) > uploadTimeout:
-			return m, err
-		}
-		if !sleep(ctx, p.r.a.backoff(n)) {
-			return m, context.Cause(ctx)
-		}
+	final := func(err error) bool {
+		_, responded := errors.AsType[*api.Problem](err)
+		return problemOf(err).Type == api.ProblemStaleFence || isNotStored(err) || isRefused(err) ||
+			responded && time.Since(begin) > uploadTimeout
 	}
+	m, err := retry(ctx, p.r.a, final, func() (api.Multipart, error) { return p.r.a.cp.Multipart(ctx, p.r.as.Fence, step, req) })
+	if problemOf(err).Type == api.ProblemStaleFence {
+		p.r.stop(reasonStale)
+		return m, errStale
+	}
+	return m, err
 }

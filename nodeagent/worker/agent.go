@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tunemesh/tunemesh/internal/wait"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher/remote"
 )
 
@@ -23,7 +24,7 @@ var (
 	// ErrTaken is returned if another worker runs the attempt.
 	ErrTaken = errors.New("another worker runs this attempt")
 	// ErrSilent is returned if the agent was away for too long.
-	ErrSilent = errors.New("the node agent has not answered for too long")
+	ErrSilent = errors.New("the node agent has not responded for too long")
 	// errAgentFull is returned if the agent cannot store what the command has written.
 	errAgentFull = errors.New("the disk of the node agent is full")
 )
@@ -34,7 +35,7 @@ type agent struct {
 	worker string
 	http   *http.Client
 	log    *slog.Logger
-	heard  atomic.Int64 // time of its last answer, in Unix nanoseconds
+	heard  atomic.Int64 // time of its last response, in Unix nanoseconds
 }
 
 func newAgent(t remote.Ticket, worker string, log *slog.Logger) *agent {
@@ -80,8 +81,8 @@ func (a *agent) link(action string, query url.Values) string {
 	return link
 }
 
-// once sends a request and decodes the answer.
-func (a *agent) once(ctx context.Context, method, action string, query url.Values, body []byte, answer any) error {
+// once sends a request and decodes the response.
+func (a *agent) once(ctx context.Context, method, action string, query url.Values, body []byte, response any) error {
 	// Callers reuse their buffers, and net/http may still read the body of a request that has failed.
 	req, err := http.NewRequestWithContext(ctx, method, a.link(action, query), bytes.NewReader(bytes.Clone(body)))
 	if err != nil {
@@ -96,30 +97,30 @@ func (a *agent) once(ctx context.Context, method, action string, query url.Value
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10))
 		return statusError(resp.StatusCode, strings.TrimSpace(string(text)))
 	}
-	return json.NewDecoder(resp.Body).Decode(answer)
+	return json.NewDecoder(resp.Body).Decode(response)
 }
 
 // statusError returns the error for a status. Those with a name are final.
 func statusError(status int, text string) error {
 	switch status {
 	case http.StatusGone, http.StatusForbidden:
-		return fmt.Errorf("%w: the agent answered: %s", ErrOver, text)
+		return fmt.Errorf("%w: the agent responded: %s", ErrOver, text)
 	case http.StatusConflict:
-		return fmt.Errorf("%w: the agent answered: %s", ErrTaken, text)
+		return fmt.Errorf("%w: the agent responded: %s", ErrTaken, text)
 	case http.StatusInsufficientStorage:
 		return errAgentFull
 	}
-	return fmt.Errorf("the agent answered %d: %s", status, text)
+	return fmt.Errorf("the agent responded with %d: %s", status, text)
 }
 
 func isFinal(err error) bool {
 	return errors.Is(err, ErrOver) || errors.Is(err, ErrTaken) || errors.Is(err, errAgentFull)
 }
 
-// call repeats a request until there is an answer, or ctx ends.
-func (a *agent) call(ctx context.Context, method, action string, query url.Values, body []byte, answer any) error {
+// call repeats a request until there is a response, or ctx ends.
+func (a *agent) call(ctx context.Context, method, action string, query url.Values, body []byte, response any) error {
 	for n := 0; ; n++ {
-		err := a.once(ctx, method, action, query, body, answer)
+		err := a.once(ctx, method, action, query, body, response)
 		if err == nil || isFinal(err) {
 			return err
 		}
@@ -127,37 +128,28 @@ func (a *agent) call(ctx context.Context, method, action string, query url.Value
 			return context.Cause(ctx)
 		}
 		if n == 0 {
-			a.log.Warn("the node agent does not answer; trying again", "error", err)
+			a.log.Warn("the node agent does not respond; retrying", "error", err)
 		}
-		sleep(ctx, backoff(n))
+		_ = wait.Sleep(ctx, backoff(n))
 	}
 }
 
 // post sends a message once.
-func (a *agent) post(ctx context.Context, action string, message, answer any) error {
+func (a *agent) post(ctx context.Context, action string, message, response any) error {
 	body, err := json.Marshal(message)
 	if err != nil {
 		return err
 	}
-	return a.once(ctx, http.MethodPost, action, nil, body, answer)
+	return a.once(ctx, http.MethodPost, action, nil, body, response)
 }
 
-// tell sends a message until there is an answer.
-func (a *agent) tell(ctx context.Context, action string, message, answer any) error {
+// tell sends a message until there is a response.
+func (a *agent) tell(ctx context.Context, action string, message, response any) error {
 	body, err := json.Marshal(message)
 	if err != nil {
 		return err
 	}
-	return a.call(ctx, http.MethodPost, action, nil, body, answer)
+	return a.call(ctx, http.MethodPost, action, nil, body, response)
 }
 
 func backoff(n int) time.Duration { return min(100*time.Millisecond<<min(n, 6), 5*time.Second) }
-
-func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
-	}
-}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/api/transfer"
+	"github.com/tunemesh/tunemesh/internal/human"
 	"github.com/tunemesh/tunemesh/nodeagent/cache"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher/remote"
@@ -42,7 +43,7 @@ func (w *worker) fetch(ctx context.Context, work remote.Work) error {
 	}
 	var moved atomic.Int64
 	client := transfer.Client{HTTP: w.agent.http, Backoff: backoff, Tries: 1 << 30, Moved: func(n int64) {
-		w.say(fmt.Sprintf("gets its files from the node agent: %d of %d MB", moved.Add(n)>>20, total>>20))
+		w.say("gets its files from the node agent: " + human.Bytes(moved.Add(n)) + " of " + human.Bytes(total))
 	}}
 	unlock, err := lockFolder(ctx, w.cfg.Cache)
 	if err != nil {

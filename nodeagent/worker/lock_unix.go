@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 // lockFolder waits until no other worker on this machine fills the cache: two that download the same
@@ -30,6 +32,6 @@ func lockFolder(ctx context.Context, dir string) (release func(), err error) {
 		if ctx.Err() != nil || !errors.Is(err, unix.EWOULDBLOCK) {
 			return nil, errors.Join(context.Cause(ctx), err, f.Close())
 		}
-		sleep(ctx, 200*time.Millisecond)
+		_ = wait.Sleep(ctx, 200*time.Millisecond)
 	}
 }

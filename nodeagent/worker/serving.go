@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/wait"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher/remote"
 	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
@@ -27,7 +28,7 @@ func (w *worker) passRequests(ctx context.Context, parts []launcher.Part) {
 	for n := 0; ok && ctx.Err() == nil; {
 		var next remote.Request
 		if err := w.agent.once(ctx, http.MethodGet, "request", nil, nil, &next); err != nil {
-			sleep(ctx, backoff(n))
+			_ = wait.Sleep(ctx, backoff(n))
 			n++
 			continue
 		}
@@ -37,9 +38,9 @@ func (w *worker) passRequests(ctx context.Context, parts []launcher.Part) {
 	}
 }
 
-// awaitServing waits until the command says where it answers.
+// awaitServing waits until the command says where it listens.
 func (w *worker) awaitServing(ctx context.Context, parts []launcher.Part) (to contract.Serving, ok bool) {
-	for ; ctx.Err() == nil; sleep(ctx, 500*time.Millisecond) {
+	for ; ctx.Err() == nil; _ = wait.Sleep(ctx, 500*time.Millisecond) {
 		for _, part := range parts {
 			if part.Use != launcher.UseScratch {
 				continue
@@ -56,7 +57,7 @@ func (w *worker) awaitServing(ctx context.Context, parts []launcher.Part) (to co
 // local connects to the command, never through a proxy.
 var local = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 
-// pass sends a request to the command, and its answer to the agent as it arrives.
+// pass sends a request to the command, and its response to the agent as it arrives.
 func (w *worker) pass(ctx context.Context, to contract.Serving, request remote.Request) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, to.URL, bytes.NewReader(request.Body))
 	if err != nil {
@@ -73,7 +74,7 @@ func (w *worker) pass(ctx context.Context, to contract.Serving, request remote.R
 		answer.Set("status", strconv.Itoa(resp.StatusCode))
 		body, kind = resp.Body, resp.Header.Get("Content-Type")
 	} else {
-		w.log.Warn("the model does not answer", "error", err)
+		w.log.Warn("the model does not respond", "error", err)
 	}
 	back, err := http.NewRequestWithContext(ctx, http.MethodPost, w.agent.link("answer", answer), body)
 	if err != nil {
@@ -83,6 +84,6 @@ func (w *worker) pass(ctx context.Context, to contract.Serving, request remote.R
 	if done, err := w.agent.http.Do(back); err == nil {
 		_ = done.Body.Close()
 	} else if ctx.Err() == nil {
-		w.log.Warn("an answer of the model did not arrive", "error", err)
+		w.log.Warn("a response of the model did not arrive", "error", err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tunemesh/tunemesh/internal/wait"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher/remote"
 	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
@@ -209,7 +210,7 @@ func (w *worker) await(ctx, life context.Context, l *launcher.Local, h launcher.
 			err = l.Stop(h, w.cfg.Grace)
 		case <-over:
 			over = nil
-			w.log.Warn("stopping the stage", "why", context.Cause(life))
+			w.log.Warn("stopping the stage", "reason", context.Cause(life))
 			err = l.Kill(h)
 		case fault := <-sent:
 			sent <- fault
@@ -260,7 +261,7 @@ func (w *worker) beat(life context.Context, end context.CancelCauseFunc, patienc
 			end(ErrSilent)
 			return
 		default:
-			sleep(life, backoff(n))
+			_ = wait.Sleep(life, backoff(n))
 			n++
 			continue
 		}
@@ -280,7 +281,7 @@ func (w *worker) beat(life context.Context, end context.CancelCauseFunc, patienc
 			}
 		}
 		if b.Doing != "" {
-			sleep(life, 200*time.Millisecond)
+			_ = wait.Sleep(life, 200*time.Millisecond)
 		}
 	}
 }
