@@ -69,6 +69,9 @@ func TestGossipFindsADeadMachineAndSparesALivingOne(t *testing.T) {
 	if _, err := exec.LookPath("nft"); err != nil {
 		t.Skip("needs the program nft (nftables)")
 	}
+	if _, err := os.Stat("/dev/nvidiactl"); err == nil {
+		t.Skip("needs a machine without an NVIDIA driver, or the agents would not use the stand-in for nvidia-smi")
+	}
 	t.Parallel() // mostly waits
 	tool := filepath.Join(t.TempDir(), "nvidia-smi")
 	must := func(err error) {
@@ -117,9 +120,6 @@ func TestGossipFindsADeadMachineAndSparesALivingOne(t *testing.T) {
 	if took := disconnected.Sub(unseen); took > 5*time.Second {
 		t.Errorf("the lease ended %s after gossip had lost the node, want at most 5 s", took)
 	}
-	if n := m.scrape(t.Context(), m.servers[0]); !strings.Contains(n, "\nlease_expiries_total 1\n") {
-		t.Error("want exactly one lost lease, that of the dead machine")
-	}
 
 	for _, gpus := range []int{1, 0} {
 		if gpus > 0 {
@@ -134,6 +134,10 @@ func TestGossipFindsADeadMachineAndSparesALivingOne(t *testing.T) {
 			t.Fatal("want 5 s, and some more on a busy machine")
 		}
 		m.until(t, changing, "reports it by gossip", func(s sight) bool { return !lost(s) && s.member.GPUs != nil && *s.member.GPUs == gpus })
+	}
+	metrics, counted := m.ask(t.Context(), w.token, m.servers[0].url, "GET", "/metrics", nil, 10*time.Second), map[string]float64{}
+	if number(metrics.Body, "lease_expiries_total", "leases", counted); counted["leases"] != 1 {
+		t.Errorf("%g leases were lost, want only that of the dead machine (%v)", counted["leases"], metrics.Err)
 	}
 	if rep := w.checked(t, ""); rep.succeeded != 1 || rep.attempts != 1 {
 		t.Errorf("%s: want one job with one attempt", rep)

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"os"
@@ -138,7 +139,7 @@ func (w *watched) calm() *agent {
 }
 
 // death has the times from the death of a machine until gossip has lost it, until it has lost its lease,
-// and until its stage runs elsewhere.
+// and until its stage may run elsewhere.
 type death struct{ gossip, lease, moved time.Duration }
 
 func (w *watched) killMachine() (d death) {
@@ -146,9 +147,9 @@ func (w *watched) killMachine() (d death) {
 	fence, died := w.attempt().Fence, time.Now()
 	a.kill(true)
 	w.until("the machine is lost and its stage has moved", func() bool {
-		now := w.attempt()
+		old, _ := w.lead.raft.Store().Attempt(fence)
 		for at, happened := range map[*time.Duration]bool{
-			&d.gossip: !w.inGossip(a), &d.lease: w.node(a).Status == api.NodeDisconnected, &d.moved: now.Fence > fence,
+			&d.gossip: !w.inGossip(a), &d.lease: w.node(a).Status == api.NodeDisconnected, &d.moved: old.State == api.AttemptLost,
 		} {
 			if happened && *at == 0 {
 				*at = time.Since(died)
@@ -173,55 +174,61 @@ func (w *watched) cutFromGossip() {
 	}
 }
 
-// changeGPUs returns how long it takes until the leader knows of a machine's new number of GPUs.
-func (w *watched) changeGPUs(n int) time.Duration {
-	a := w.calm()
-	changed := time.Now()
+// changeGPUs adds a GPU to a machine, or removes the one it has. It returns how long the leader
+// took to know.
+func (w *watched) changeGPUs() time.Duration {
+	w.calm()
+	a, changed := w.agents[0], time.Now()
+	n := 1 - int(a.gpus.Load())
 	a.gpus.Store(int64(n))
 	return w.until("the GPUs are known", func() bool { return len(w.node(a).Capability.GPUs) == n }).Sub(changed)
 }
 
-// measure injects each fault several times and logs how long it took to notice. If fast is set, it
-// also checks these times.
-func (w *watched) measure(rounds int, fast bool) {
-	var gossip, lease, moved, gpus []time.Duration
-	for round := range rounds {
-		d, gpu := w.killMachine(), w.changeGPUs(1-round%2)
-		gossip, lease, moved, gpus = append(gossip, d.gossip), append(lease, d.lease), append(moved, d.moved), append(gpus, gpu)
-		if fast && (d.lease > d.gossip+5*time.Second || gpu > 6*time.Second) {
-			w.t.Errorf("gossip lost the machine after %s, but it had its lease for %s; a GPU was known after %s", d.gossip, d.lease, gpu)
-		}
+// measure repeats a measurement and describes the range of each of its results.
+func measure(rounds int, f func() []time.Duration) (ranges []any) {
+	var all [][]time.Duration
+	for range rounds {
+		all = append(all, f())
 	}
-	w.cutFromGossip()
-	span := func(list []time.Duration) string {
-		return fmt.Sprintf("%.1f to %.1f s", slices.Min(list).Seconds(), slices.Max(list).Seconds())
+	for i := range all[0] {
+		order := func(a, b []time.Duration) int { return cmp.Compare(a[i], b[i]) }
+		ranges = append(ranges, fmt.Sprintf("%.1f to %.1f s", slices.MinFunc(all, order)[i].Seconds(), slices.MaxFunc(all, order)[i].Seconds()))
 	}
-	w.t.Logf("a dead machine: lost by gossip after %s, loses its lease after %s, its stage moves after %s; a GPU is known after %s",
-		span(gossip), span(lease), span(moved), span(gpus))
+	return ranges
 }
 
-// The suite also measures a large mesh, and what happens with leases and the regular detection alone.
+// Only the suite measures a large mesh, and what leases and the regular detection achieve alone.
 // docs/reliability.md has the figures.
 func TestFailuresAreNoticedEarly(t *testing.T) {
-	rounds := 1
-	if os.Getenv("TUNEMESH_SIMULATION_SEEDS") != "" {
-		rounds = number("TUNEMESH_SIMULATION_ROUNDS", 2)
-	}
-	for _, tt := range []struct {
-		nodes, members int
-		fast           bool
-	}{{2, 5, true}, {2, 5, false}, {10_000, 100, true}, {10_000, 100, false}} {
-		t.Run(fmt.Sprintf("%d nodes, %d members, fast=%t", tt.nodes, tt.members, tt.fast), func(t *testing.T) {
-			if rounds == 1 && (tt.nodes > 2 || !tt.fast) {
-				t.Skip("takes a minute: run make suite NAME=simulation")
+	suite, rounds := os.Getenv("TUNEMESH_SIMULATION_SEEDS") != "", number("TUNEMESH_SIMULATION_ROUNDS", 1)
+	for _, size := range []struct{ nodes, members int }{{2, 5}, {10_000, 100}} {
+		t.Run(fmt.Sprintf("%d nodes, %d members", size.nodes, size.members), func(t *testing.T) {
+			if size.nodes > 2 && !suite {
+				t.Skip("takes half a minute: run make suite NAME=simulation")
 			}
 			t.Parallel()
-			watch(t, tt.nodes, tt.members, func(w *watched) {
-				if !tt.fast {
-					w.lead.gossip.OnLost(nil)
-					w.noGPULoads.Store(true)
+			watch(t, size.nodes, size.members, func(w *watched) {
+				const figures = "a dead machine is lost by gossip after %s, loses its lease after %s, its stage may move after %s"
+				w.t.Logf(figures+"; a GPU is known after %s", measure(rounds, func() []time.Duration {
+					d, gpu := w.killMachine(), w.changeGPUs()
+					if d.lease > d.gossip+5*time.Second || gpu > 6*time.Second {
+						w.t.Errorf("gossip lost a dead machine after %s, its lease ended after %s; a GPU was known after %s", d.gossip, d.lease, gpu)
+					}
+					return []time.Duration{d.gossip, d.lease, d.moved, gpu}
+				})...)
+				w.cutFromGossip()
+				if !suite {
+					return
 				}
-				w.measure(rounds, tt.fast)
+				w.lead.gossip.OnLost(nil)
+				w.t.Logf("with leases alone: "+figures, measure(rounds, func() []time.Duration {
+					d := w.killMachine()
+					return []time.Duration{d.gossip, d.lease, d.moved}
+				})...)
+				if size.nodes == 2 {
+					w.noGPULoads.Store(true)
+					w.t.Logf("with the regular detection alone: a GPU is known after %s", w.changeGPUs().Round(time.Second))
+				}
 			})
 		})
 	}
