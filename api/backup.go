@@ -92,7 +92,7 @@ func (s BackupSchedule) Check() error {
 	case every > 0 && len(s.Recipients) == 0:
 		return errors.New("recipients are missing: backups contain the cluster's keys, so they are always encrypted")
 	case every > 0 && !s.Bucket && s.Folder == "":
-		return errors.New("there is no place for the backups: set bucket, folder or both")
+		return errors.New("there is no destination for the backups: set bucket, folder or both")
 	}
 	return nil
 }
@@ -113,7 +113,7 @@ type Backup struct {
 	Places  []string  `json:"places" doc:"where it is stored: bucket, folder or both"`
 }
 
-// Places of a backup.
+// Destinations of a backup.
 const (
 	BackupInBucket = "bucket"
 	BackupInFolder = "folder"
@@ -134,8 +134,8 @@ type Backups struct {
 	BackupStatus
 	Items []Backup `json:"items"`
 	Next  string   `json:"next,omitempty" doc:"cursor of the next page; absent on the last page"`
-	// Unreadable says which places could not be listed.
-	Unreadable []string `json:"unreadable,omitempty" doc:"places that could not be listed, with the reason"`
+	// Unreadable says which destinations could not be listed.
+	Unreadable []string `json:"unreadable,omitempty" doc:"destinations that could not be listed, with the reason"`
 }
 
 // StoredFiles asks which files are in the object store. The reply lists those that are missing.

@@ -111,7 +111,7 @@ func TestTheNextLeaderContinuesTheBackups(t *testing.T) {
 }
 
 // Whoever can write to the bucket or the folder must not be able to make a cluster restore something
-// else. An intact copy in another place is still used.
+// else. An intact copy in another destination is still used.
 func TestAChangedBackupIsRefusedByName(t *testing.T) {
 	t.Parallel()
 	store := startStore(t, t.TempDir())

@@ -183,7 +183,7 @@ func keptInside(keyFile, backups string) string {
 const firstBackupTime = 30 * time.Second
 
 // awaitFirst waits for the first backup, so that the user sees whether the schedule works. If the key
-// or the places have changed, it makes a backup with the new ones.
+// or the destinations have changed, it makes a backup with the new ones.
 func awaitFirst(c *app.Call, m app.BackupMesh, before api.BackupSchedule, s api.BackupStatus) (api.BackupStatus, error) {
 	now := s.Schedule
 	moved := !slices.Equal(now.Recipients, before.Recipients) || now.Bucket != before.Bucket || now.Folder != before.Folder
@@ -215,16 +215,16 @@ func printSchedule(c *app.Call, s api.BackupStatus) error {
 		fmt.Fprintln(c.Out, "No backups are scheduled. To start: tunemesh backup schedule --every 24h --key-file tunemesh-backup.key")
 		return nil
 	}
-	var places []string
+	var destinations []string
 	if s.Schedule.Bucket {
-		places = append(places, "the bucket "+api.BucketBackups)
+		destinations = append(destinations, "the bucket "+api.BucketBackups)
 	}
 	if s.Schedule.Folder != "" {
-		places = append(places, s.Schedule.Folder)
+		destinations = append(destinations, s.Schedule.Folder)
 	}
 	f := app.Facts{C: c}
 	f.Add("Every", app.ShortDuration(s.Schedule.Interval()))
-	f.Add("Stored in", strings.Join(places, " and "))
+	f.Add("Stored in", strings.Join(destinations, " and "))
 	f.Add("Kept", keepText(s.Schedule))
 	f.Add("Encrypted for", strings.Join(s.Schedule.Recipients, ", "))
 	last := "none yet"

@@ -14,6 +14,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/snapshot"
 	"github.com/tunemesh/tunemesh/api/snapshot/sealed"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -21,7 +22,7 @@ import (
 type written struct {
 	stored
 	path string
-	in   map[string]bool // the places that have it already
+	in   map[string]bool // the destinations that have it already
 }
 
 // write encrypts the current state into a temporary file.
@@ -50,7 +51,8 @@ func (k *Keeper) write(have state.Backups) (out *written, err error) {
 		return nil, err
 	}
 	view, term := k.Raft.Snapshot()
-	err = snapshot.Save(w, snapshot.Header{Index: view.Index(), Term: term, TakenAt: at, Server: k.Raft.ID(), Program: k.Program}, view.WriteSnapshot)
+	header := snapshot.Header{Index: view.Index(), Term: term, TakenAt: at, Server: k.Raft.ID(), Program: k.Program}
+	err = snapshot.Save(w, header, view.WriteSnapshot)
 	if err == nil {
 		err = w.Close()
 	}
@@ -64,8 +66,8 @@ func (k *Keeper) write(have state.Backups) (out *written, err error) {
 
 // unrecorded returns an intact backup that was stored at or after due, or nil. The leader that made
 // it lost its leadership before it could record it, or could not store it everywhere.
-func (k *Keeper) unrecorded(ctx context.Context, places []place, due time.Time) *written {
-	list, files, _ := listAll(ctx, places)
+func (k *Keeper) unrecorded(ctx context.Context, destinations []destination, due time.Time) *written {
+	list, files, _ := listAll(ctx, destinations)
 	for _, b := range list {
 		if b.TakenAt.Before(due) {
 			return nil
@@ -79,9 +81,9 @@ func (k *Keeper) unrecorded(ctx context.Context, places []place, due time.Time) 
 			switch {
 			case err != nil:
 			case out == nil:
-				out = &written{stored: c.stored, path: path, in: map[string]bool{c.place.name(): true}}
+				out = &written{stored: c.stored, path: path, in: map[string]bool{c.destination.name(): true}}
 			default:
-				out.in[c.place.name()] = true
+				out.in[c.destination.name()] = true
 				_ = os.Remove(path)
 			}
 		}
@@ -92,30 +94,30 @@ func (k *Keeper) unrecorded(ctx context.Context, places []place, due time.Time) 
 	return nil
 }
 
-// located is a file together with its place.
+// located is a file together with its destination.
 type located struct {
 	stored
-	place place
+	destination destination
 }
 
-// listAll lists the backups of all places, newest first, and their files by name. It goes on if a
-// place cannot be read.
-func listAll(ctx context.Context, places []place) (list []api.Backup, files map[string][]located, unreadable []error) {
+// listAll lists the backups of all destinations, newest first, and their files by name. It goes on if a
+// destination cannot be read.
+func listAll(ctx context.Context, destinations []destination) (list []api.Backup, files map[string][]located, unreadable []error) {
 	files = map[string][]located{}
-	for _, p := range places {
-		found, err := p.list(ctx)
+	for _, d := range destinations {
+		found, err := d.list(ctx)
 		if err != nil {
-			unreadable = append(unreadable, fmt.Errorf("%s: %w", p.name(), err))
+			unreadable = append(unreadable, fmt.Errorf("%s: %w", d.name(), err))
 		}
 		for _, s := range found {
-			files[s.name] = append(files[s.name], located{s, p})
+			files[s.name] = append(files[s.name], located{s, d})
 		}
 	}
 	for name, copies := range files {
 		b := api.Backup{Name: name, TakenAt: copies[0].at, Bytes: copies[0].bytes}
 		for _, c := range copies {
-			if !slices.Contains(b.Places, c.place.name()) {
-				b.Places = append(b.Places, c.place.name())
+			if !slices.Contains(b.Places, c.destination.name()) {
+				b.Places = append(b.Places, c.destination.name())
 			}
 		}
 		list = append(list, b)
@@ -124,12 +126,12 @@ func listAll(ctx context.Context, places []place) (list []api.Backup, files map[
 	return list, files, unreadable
 }
 
-// readable returns the places that may have backups. A new cluster has no schedule, but must find
+// readable returns the destinations that may have backups. A new cluster has no schedule, but must find
 // those of its predecessor in the bucket.
-func (k *Keeper) readable() []place {
+func (k *Keeper) readable() []destination {
 	s := k.Store.Backups().Schedule
 	s.Bucket = true
-	return k.places(s)
+	return k.destinations(s)
 }
 
 // List returns the stored backups, newest first.
@@ -152,7 +154,7 @@ func (k *Keeper) fetch(ctx context.Context, l located, verify bool) (path string
 	if err != nil {
 		return "", err
 	}
-	in, err := l.place.open(ctx, l.file)
+	in, err := l.destination.open(ctx, l.file)
 	if err != nil {
 		return "", err
 	}
@@ -183,8 +185,8 @@ func (k *Keeper) Open(ctx context.Context, name string, unverified bool) (io.Rea
 	for _, l := range files[name] {
 		path, err := k.fetch(ctx, l, !unverified)
 		if err != nil {
-			k.Log.Warn("a backup cannot be used", "name", name, "file", l.file, "place", l.place.name(), "err", err)
-			faults = append(faults, fmt.Errorf("in the %s: %w", l.place.name(), err))
+			k.Log.Warn("a backup cannot be used", "name", name, "file", l.file, "destination", l.destination.name(), "error", err)
+			faults = append(faults, fmt.Errorf("in the %s: %w", l.destination.name(), err))
 			continue
 		}
 		f, err := os.Open(path)
@@ -195,12 +197,13 @@ func (k *Keeper) Open(ctx context.Context, name string, unverified bool) (io.Rea
 	}
 	switch {
 	case len(faults) > 0:
-		return nil, refuse(http.StatusUnprocessableEntity, "choose another one from `tunemesh backup list`; if the cluster secret was lost, add --unverified", "backup %s cannot be trusted: %v", name, errors.Join(faults...))
+		return nil, unusable("backup %s cannot be trusted: %v", name, errors.Join(faults...)).
+			WithHint("choose another one from `tunemesh backup list`; if the cluster secret was lost, add --unverified")
 	case len(unreadable) > 0:
-		return nil, &api.Problem{Type: api.ProblemNotFound, Status: http.StatusNotFound, Title: "Not Found",
-			Detail: fmt.Sprintf("there is no backup %q in the places that can be read, but one cannot: %v", name, errors.Join(unreadable...))}
+		return nil, problem.NotFound("there is no backup %q in the destinations that can be read, but one cannot: %v", name, errors.Join(unreadable...))
 	}
-	return nil, &api.Problem{Type: api.ProblemNotFound, Status: http.StatusNotFound, Title: "Not Found", Detail: fmt.Sprintf("there is no backup %q", name), Hint: "list them with `tunemesh backup list`"}
+	return nil, problem.New(http.StatusNotFound, api.ProblemNotFound, "there is no backup %q", name).
+		WithHint("list them with `tunemesh backup list`")
 }
 
 // temporary is a file that is deleted when it is closed.

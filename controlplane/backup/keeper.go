@@ -3,7 +3,6 @@ package backup
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"os"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/snapshot/sealed"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -59,14 +59,14 @@ const (
 	longestRetry = 30 * time.Minute
 	// takeTime limits one backup, so that a dead network drive does not block the next.
 	takeTime = 10 * time.Minute
-	// checkTime limits the check of a place.
+	// checkTime limits the check of a destination.
 	checkTime = 10 * time.Second
 )
 
 // Run makes the scheduled backups while this server leads.
 func (k *Keeper) Run(term context.Context) {
 	if err := errors.Join(os.RemoveAll(k.Dir), os.MkdirAll(k.Dir, 0o700)); err != nil { // a killed server leaves files
-		k.Log.Warn("cannot tidy the folder for unfinished backups", "err", err)
+		k.Log.Warn("cannot tidy the folder for unfinished backups", "error", err)
 	}
 	k.succeeded()
 	tick := time.NewTicker(poll)
@@ -121,31 +121,32 @@ func (k *Keeper) failed(err error) {
 	defer k.mu.Unlock()
 	wait := min(firstRetry<<min(k.failures, 10), longestRetry)
 	k.failure, k.failures, k.retryAt = err.Error(), k.failures+1, k.Clock().Add(wait)
-	k.Log.Warn("cannot back up the state; retrying", "err", err, "retry_in", wait)
+	k.Log.Warn("cannot back up the state; retrying", "error", err, "retry_in", wait)
 }
 
-// Now makes a backup outside the schedule. It uses the places of the schedule.
+// Now makes a backup outside the schedule. It uses the destinations of the schedule.
 func (k *Keeper) Now(ctx context.Context) (api.Backup, error) {
 	if k.Store.Backups().Schedule.Every == "" {
-		return api.Backup{}, refuse(http.StatusConflict, "choose them with `tunemesh backup schedule`", "the key and the place of the backups are not configured yet")
+		return api.Backup{}, problem.Conflict("the key and the destination of the backups are not configured yet").
+			WithHint("choose them with `tunemesh backup schedule`")
 	}
 	b, err := k.take(ctx, false)
-	var away *placeError
-	if errors.As(err, &away) {
+	if _, ok := errors.AsType[*destinationError](err); ok {
 		k.failed(err)
-		err = refuse(http.StatusBadGateway, "correct the cause and try again", "cannot back up the state: %v", err)
+		err = problem.New(http.StatusBadGateway, api.ProblemInvalid, "cannot back up the state: %v", err).
+			WithHint("correct the cause and try again")
 	}
 	return b, err
 }
 
-// placeError says that a place does not take a backup.
-type placeError struct {
-	place string
-	err   error
+// destinationError says that a destination does not take a backup.
+type destinationError struct {
+	destination string
+	err         error
 }
 
-func (e *placeError) Error() string { return e.place + ": " + e.err.Error() }
-func (e *placeError) Unwrap() error { return e.err }
+func (e *destinationError) Error() string { return e.destination + ": " + e.err.Error() }
+func (e *destinationError) Unwrap() error { return e.err }
 
 // take makes a backup, stores it everywhere, records it and deletes old ones. A scheduled backup
 // that another leader has stored but not recorded is completed instead.
@@ -158,11 +159,11 @@ func (k *Keeper) take(ctx context.Context, scheduled bool) (api.Backup, error) {
 	if scheduled && !k.due() { // somebody has just made one by hand
 		return api.Backup{}, nil
 	}
-	places := k.places(have.Schedule)
+	destinations := k.destinations(have.Schedule)
 	var made *written
 	var err error
 	if scheduled && have.Last != nil {
-		made = k.unrecorded(ctx, places, have.Last.TakenAt.Add(have.Schedule.Interval()))
+		made = k.unrecorded(ctx, destinations, have.Last.TakenAt.Add(have.Schedule.Interval()))
 	}
 	if made == nil {
 		if made, err = k.write(have); err != nil {
@@ -174,14 +175,14 @@ func (k *Keeper) take(ctx context.Context, scheduled bool) (api.Backup, error) {
 		return api.Backup{}, err
 	}
 	out := api.Backup{Name: made.name, TakenAt: made.at, Bytes: made.bytes}
-	for _, p := range places {
-		if !made.in[p.name()] {
-			if e := p.put(ctx, made.file, made.path); e != nil {
-				err = errors.Join(err, &placeError{p.name(), e})
+	for _, d := range destinations {
+		if !made.in[d.name()] {
+			if e := d.put(ctx, made.file, made.path); e != nil {
+				err = errors.Join(err, &destinationError{d.name(), e})
 				continue
 			}
 		}
-		out.Places = append(out.Places, p.name())
+		out.Places = append(out.Places, d.name())
 	}
 	if err != nil {
 		return out, err
@@ -190,35 +191,35 @@ func (k *Keeper) take(ctx context.Context, scheduled bool) (api.Backup, error) {
 		return out, err
 	}
 	k.succeeded()
-	k.Log.Info("backed up the state", "name", out.Name, "bytes", out.Bytes, "places", out.Places)
-	if err := k.rotate(ctx, places, have.Schedule); err != nil {
-		k.Log.Warn("cannot delete old backups", "err", err)
+	k.Log.Info("backed up the state", "name", out.Name, "bytes", out.Bytes, "destinations", out.Places)
+	if err := k.rotate(ctx, destinations, have.Schedule); err != nil {
+		k.Log.Warn("cannot delete old backups", "error", err)
 	}
 	return out, nil
 }
 
 // rotate deletes the backups that the schedule does not keep.
-func (k *Keeper) rotate(ctx context.Context, places []place, s api.BackupSchedule) error {
-	list, files, unreadable := listAll(ctx, places)
+func (k *Keeper) rotate(ctx context.Context, destinations []destination, s api.BackupSchedule) error {
+	list, files, unreadable := listAll(ctx, destinations)
 	if len(unreadable) > 0 {
 		return errors.Join(unreadable...)
 	}
 	var err error
 	for _, name := range expired(list, s.KeepDays, s.KeepWeeks) {
 		for _, f := range files[name] {
-			err = errors.Join(err, f.place.remove(ctx, f.file))
+			err = errors.Join(err, f.destination.remove(ctx, f.file))
 		}
 	}
 	return err
 }
 
-func (k *Keeper) places(s api.BackupSchedule) []place {
-	var out []place
+func (k *Keeper) destinations(s api.BackupSchedule) []destination {
+	var out []destination
 	if s.Bucket {
-		out = append(out, bucketPlace{k.Objects})
+		out = append(out, inBucket{k.Objects})
 	}
 	if s.Folder != "" {
-		out = append(out, folderPlace(s.Folder))
+		out = append(out, inFolder(s.Folder))
 	}
 	return out
 }
@@ -231,21 +232,21 @@ func (k *Keeper) SetSchedule(ctx context.Context, s api.BackupSchedule, index ui
 		err = sealed.CheckRecipients(s.Recipients)
 	}
 	if err != nil {
-		return api.BackupStatus{}, refuse(http.StatusUnprocessableEntity, "", "%v", err)
+		return api.BackupStatus{}, unusable("%v", err)
 	}
 	if s.Every != "" {
 		ctx, cancel := context.WithTimeout(ctx, checkTime)
 		defer cancel()
-		for _, p := range k.places(s) {
-			if err := p.check(ctx); err != nil {
-				return api.BackupStatus{}, refuse(http.StatusUnprocessableEntity, "nothing was changed", "cannot store backups in the %s: %v", p.name(), err)
+		for _, d := range k.destinations(s) {
+			if err := d.check(ctx); err != nil {
+				return api.BackupStatus{}, unusable("cannot store backups in the %s: %v", d.name(), err).WithHint("nothing was changed")
 			}
 		}
 	}
 	if _, err := k.Raft.Apply(ctx, state.IfUnchanged(state.SetBackupSchedule{Schedule: s}, state.KindSchedule, "", index)); err != nil {
 		return api.BackupStatus{}, err
 	}
-	k.succeeded() // try the new places at once
+	k.succeeded() // try the new destinations at once
 	return k.Status(), nil
 }
 
@@ -255,7 +256,7 @@ func (k *Keeper) CheckFolder(ctx context.Context) error {
 	if s.Every == "" || s.Folder == "" {
 		return nil
 	}
-	return folderPlace(s.Folder).check(ctx)
+	return inFolder(s.Folder).check(ctx)
 }
 
 // Status returns the schedule and how it works.
@@ -266,10 +267,6 @@ func (k *Keeper) Status() api.BackupStatus {
 	return api.BackupStatus{Schedule: have.Schedule, Last: have.Last, NextAt: k.next(), Failure: k.failure}
 }
 
-func refuse(status int, hint, format string, args ...any) error {
-	kind := api.ProblemInvalid
-	if status == http.StatusConflict {
-		kind = api.ProblemConflict
-	}
-	return &api.Problem{Type: kind, Status: status, Title: http.StatusText(status), Detail: fmt.Sprintf(format, args...), Hint: hint}
+func unusable(format string, args ...any) *problem.Error {
+	return problem.New(http.StatusUnprocessableEntity, api.ProblemInvalid, format, args...)
 }

@@ -17,7 +17,7 @@ const filePrefix = "tunemesh-"
 
 var fileName = regexp.MustCompile(`^` + filePrefix + `(\d{8}T\d{6}Z)-([0-9a-f]{32})\.age$`)
 
-// stored is a file in one place.
+// stored is a file in one destination.
 type stored struct {
 	file  string // its whole name
 	name  string // the name of the backup, which is the time when it was taken

@@ -13,8 +13,8 @@ import (
 	"github.com/tunemesh/tunemesh/internal/atomicfile"
 )
 
-// place is where backups are stored.
-type place interface {
+// destination is where backups are stored.
+type destination interface {
 	name() string
 	// check returns an error if this server cannot store backups there.
 	check(ctx context.Context) error
@@ -33,13 +33,13 @@ type Bucket interface {
 	Remove(ctx context.Context, bucket, key string) error
 }
 
-type bucketPlace struct{ Bucket }
+type inBucket struct{ Bucket }
 
-func (bucketPlace) name() string { return api.BackupInBucket }
+func (inBucket) name() string { return api.BackupInBucket }
 
-func (b bucketPlace) check(ctx context.Context) error { return b.MakeBucket(ctx, api.BucketBackups) }
+func (b inBucket) check(ctx context.Context) error { return b.MakeBucket(ctx, api.BucketBackups) }
 
-func (b bucketPlace) put(ctx context.Context, file, from string) error {
+func (b inBucket) put(ctx context.Context, file, from string) error {
 	err := b.MakeBucket(ctx, api.BucketBackups)
 	if err == nil {
 		_, err = b.PutFile(ctx, api.BucketBackups, file, from)
@@ -47,7 +47,7 @@ func (b bucketPlace) put(ctx context.Context, file, from string) error {
 	return err
 }
 
-func (b bucketPlace) list(ctx context.Context) ([]stored, error) {
+func (b inBucket) list(ctx context.Context) ([]stored, error) {
 	objects, err := b.ListBucket(ctx, api.BucketBackups)
 	var out []stored
 	for _, o := range objects {
@@ -58,19 +58,19 @@ func (b bucketPlace) list(ctx context.Context) ([]stored, error) {
 	return out, err
 }
 
-func (b bucketPlace) open(ctx context.Context, file string) (io.ReadCloser, error) {
+func (b inBucket) open(ctx context.Context, file string) (io.ReadCloser, error) {
 	return b.Get(ctx, api.BucketBackups, file)
 }
 
-func (b bucketPlace) remove(ctx context.Context, file string) error {
+func (b inBucket) remove(ctx context.Context, file string) error {
 	return b.Remove(ctx, api.BucketBackups, file)
 }
 
-// folderPlace is a folder that must exist: if a network drive is not mounted, its backups must not
+// inFolder is a folder that must exist: if a network drive is not mounted, its backups must not
 // end up on the server's own disk.
-type folderPlace string
+type inFolder string
 
-func (folderPlace) name() string { return api.BackupInFolder }
+func (inFolder) name() string { return api.BackupInFolder }
 
 // within runs f, but returns when ctx ends. A network drive that is gone can block forever, and must
 // not block the leader.
@@ -86,11 +86,11 @@ func within[T any](ctx context.Context, f func() (T, error)) (T, error) {
 		return r.value, r.err
 	case <-ctx.Done():
 		var none T
-		return none, fmt.Errorf("no answer from the folder: %w", ctx.Err())
+		return none, fmt.Errorf("the folder does not respond: %w", ctx.Err())
 	}
 }
 
-func (f folderPlace) check(ctx context.Context) error {
+func (f inFolder) check(ctx context.Context) error {
 	_, err := within(ctx, func() (any, error) {
 		probe, err := os.CreateTemp(string(f), ".tunemesh-*")
 		if err != nil {
@@ -101,7 +101,7 @@ func (f folderPlace) check(ctx context.Context) error {
 	return err
 }
 
-func (f folderPlace) put(ctx context.Context, file, from string) error {
+func (f inFolder) put(ctx context.Context, file, from string) error {
 	_, err := within(ctx, func() (any, error) { return nil, copyFile(from, filepath.Join(string(f), file)) })
 	return err
 }
@@ -123,7 +123,7 @@ func copyFile(from, to string) error {
 	return out.Commit()
 }
 
-func (f folderPlace) list(ctx context.Context) ([]stored, error) {
+func (f inFolder) list(ctx context.Context) ([]stored, error) {
 	return within(ctx, func() ([]stored, error) {
 		entries, err := os.ReadDir(string(f))
 		var out []stored
@@ -140,11 +140,11 @@ func (f folderPlace) list(ctx context.Context) ([]stored, error) {
 	})
 }
 
-func (f folderPlace) open(ctx context.Context, file string) (io.ReadCloser, error) {
+func (f inFolder) open(ctx context.Context, file string) (io.ReadCloser, error) {
 	return within(ctx, func() (io.ReadCloser, error) { return os.Open(filepath.Join(string(f), file)) })
 }
 
-func (f folderPlace) remove(ctx context.Context, file string) error {
+func (f inFolder) remove(ctx context.Context, file string) error {
 	_, err := within(ctx, func() (any, error) {
 		err := os.Remove(filepath.Join(string(f), file))
 		if errors.Is(err, fs.ErrNotExist) {
