@@ -159,14 +159,10 @@ func (k Keyring) Sign(csr []byte, id string, now time.Time) ([]byte, error) {
 	if r.Subject.CommonName != id {
 		return nil, fmt.Errorf("trust: the certificate request is for %q, want %q", r.Subject.CommonName, id)
 	}
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
-	if err != nil {
-		return nil, fmt.Errorf("trust: %w", err)
-	}
 	names := append([]string{ServerName}, r.DNSNames...)
 	slices.Sort(names)
 	template := &x509.Certificate{
-		SerialNumber: serial, Subject: pkix.Name{CommonName: id},
+		Subject:   pkix.Name{CommonName: id}, // CreateCertificate chooses a random serial number
 		NotBefore: now.Add(-clockSlack), NotAfter: now.Add(serverLife),
 		DNSNames: slices.Compact(names), IPAddresses: r.IPAddresses,
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
