@@ -45,7 +45,8 @@ func sessionOf(tokens Tokens, token string) (api.Token, error) {
 		return api.Token{}, ErrBadToken
 	}
 	var claims accessClaims
-	_, err := jwt.NewParser(jwt.WithValidMethods([]string{jwt.SigningMethodEdDSA.Alg()}), jwt.WithoutClaimsValidation()).ParseWithClaims(token, &claims, func(t *jwt.Token) (any, error) {
+	parser := jwt.NewParser(jwt.WithValidMethods([]string{jwt.SigningMethodEdDSA.Alg()}), jwt.WithoutClaimsValidation())
+	_, err := parser.ParseWithClaims(token, &claims, func(t *jwt.Token) (any, error) {
 		id, _ := t.Header["kid"].(string)
 		key, err := tokens.VerifyingKey(id)
 		return ed25519.PublicKey(key), err
@@ -65,7 +66,7 @@ func sessionOf(tokens Tokens, token string) (api.Token, error) {
 
 func isAccess(token string) bool { return strings.HasPrefix(token, jwtPrefix) }
 
-// authenticateCaller is like Authenticate, but refuses secrets that grant something else than access.
+// authenticateCaller is like Authenticate, but refuses secrets that grant something other than access.
 func authenticateCaller(tokens Tokens, token string) (api.Token, error) {
 	t, err := Authenticate(tokens, token)
 	if err != nil || isAccess(token) {

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"net/http"
 	"strconv"
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/controlplane/problem"
 )
 
 // Public is the rule for routes that require no token.
@@ -56,54 +56,50 @@ type Guard struct {
 // too, and gets a 404.
 func (g Guard) Wrap(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		pattern := g.Route(r)
-		if pattern == "" {
-			next.ServeHTTP(w, r)
-			return
+		if admitted, refusal := g.admit(r, w.Header()); refusal != nil {
+			g.Refuse(w, r, &refusal.Problem)
+		} else {
+			next.ServeHTTP(w, admitted)
 		}
-		need, ok := g.Rules[pattern]
-		if !ok {
-			g.Refuse(w, r, &api.Problem{Type: api.ProblemForbidden, Status: http.StatusForbidden, Title: "Forbidden", Detail: "this route has no access rule"})
-			return
-		}
-		if need == Public {
-			next.ServeHTTP(w, r)
-			return
-		}
-		if need == Peer {
-			if g.Peer == nil || !g.Peer(r) {
-				g.Refuse(w, r, &api.Problem{Type: api.ProblemForbidden, Status: http.StatusForbidden, Title: "Forbidden", Detail: "only servers of the cluster may call this: check that both servers have the same cluster secret"})
-				return
-			}
-			next.ServeHTTP(w, r)
-			return
-		}
-		raw, err := Bearer(r.Header.Get("Authorization"))
-		var token api.Token
-		if err == nil {
-			token, err = authenticateCaller(g.Tokens, raw)
-		}
-		if err == nil && token.Expired(g.now()) {
-			err = fmt.Errorf("%w: it expired at %s", ErrBadToken, token.ExpiresAt.UTC().Format(time.RFC3339))
-		}
-		if err != nil && !errors.Is(err, ErrNoToken) && g.Wrong != nil {
-			if wait := g.Wrong(r); wait > 0 {
-				w.Header().Set("Retry-After", strconv.Itoa(int(math.Ceil(wait.Seconds()))))
-				g.Refuse(w, r, &api.Problem{Type: api.ProblemTooMany, Status: http.StatusTooManyRequests, Title: "Too Many Requests", Detail: "too many requests with a wrong token from this address; this one is wrong too", Hint: "set a valid token with --token or the environment variable TUNEMESH_TOKEN"})
-				return
-			}
-		}
-		if err != nil {
-			w.Header().Set("WWW-Authenticate", `Bearer realm="tunemesh"`)
-			g.Refuse(w, r, &api.Problem{Type: api.ProblemUnauthorized, Status: http.StatusUnauthorized, Title: "Unauthorized", Detail: err.Error(), Hint: "log in with `tunemesh login`, or set a valid token with --token or the environment variable TUNEMESH_TOKEN"})
-			return
-		}
-		if !Allows(token.Role, need) {
-			g.Refuse(w, r, &api.Problem{Type: api.ProblemForbidden, Status: http.StatusForbidden, Title: "Forbidden", Detail: lacking(token, need)})
-			return
-		}
-		next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), callerKey{}, token)))
 	})
+}
+
+// admit returns the request with its caller, or why it is refused. It sets the headers that go with a refusal.
+func (g Guard) admit(r *http.Request, response http.Header) (*http.Request, *problem.Error) {
+	pattern := g.Route(r)
+	need, ok := g.Rules[pattern]
+	switch {
+	case pattern == "", need == Public, need == Peer && g.Peer != nil && g.Peer(r):
+		return r, nil
+	case !ok:
+		return nil, problem.Forbidden("this route has no access rule")
+	case need == Peer:
+		return nil, problem.Forbidden("only servers of the cluster may call this: check that both servers have the same cluster secret")
+	}
+	raw, err := Bearer(r.Header.Get("Authorization"))
+	var token api.Token
+	if err == nil {
+		token, err = authenticateCaller(g.Tokens, raw)
+	}
+	if err == nil && token.Expired(g.now()) {
+		err = fmt.Errorf("%w: it expired at %s", ErrBadToken, token.ExpiresAt.UTC().Format(time.RFC3339))
+	}
+	if err != nil && !errors.Is(err, ErrNoToken) && g.Wrong != nil {
+		if wait := g.Wrong(r); wait > 0 {
+			response.Set("Retry-After", strconv.Itoa(seconds(wait)))
+			return nil, problem.TooMany("too many requests with a wrong token from this address; this one is wrong too").
+				WithHint("set a valid token with --token or the environment variable TUNEMESH_TOKEN")
+		}
+	}
+	if err != nil {
+		response.Set("WWW-Authenticate", `Bearer realm="tunemesh"`)
+		return nil, problem.Unauthorized("%v", err).
+			WithHint("log in with `tunemesh login`, or set a valid token with --token or the environment variable TUNEMESH_TOKEN")
+	}
+	if !Allows(token.Role, need) {
+		return nil, problem.Forbidden("%s", lacking(token, need))
+	}
+	return r.WithContext(context.WithValue(r.Context(), callerKey{}, token)), nil
 }
 
 // lacking says why a caller may not use a route. People know their roles in workspaces, not those of

@@ -105,7 +105,8 @@ func parsePHC(hash string) (phc, error) {
 	if err = errors.Join(err, errSalt, errSum); err != nil {
 		return h, fmt.Errorf("the stored password is damaged: %w", err)
 	}
-	if version != argon2.Version || h.memory == 0 || h.memory > 1<<20 || h.time == 0 || h.time > 100 || h.threads == 0 || len(h.sum) != sumBytes {
+	if version != argon2.Version || h.memory == 0 || h.memory > 1<<20 ||
+		h.time == 0 || h.time > 100 || h.threads == 0 || len(h.sum) != sumBytes {
 		return h, errors.New("the stored password has unsupported parameters")
 	}
 	return h, nil

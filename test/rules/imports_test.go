@@ -71,7 +71,7 @@ var mayImport = map[string][]string{
 	"controlplane/accounts":  {"api", "controlplane/audit", "controlplane/auth", "controlplane/problem", "controlplane/quota", "controlplane/state", "internal/connlimit"},
 	"controlplane/artifacts": {"api"},
 	"controlplane/attempts":  {"api", "controlplane/artifacts", "controlplane/auth", "controlplane/events", "controlplane/problem", "controlplane/state", "controlplane/uploads"},
-	"controlplane/auth":      {"internal/connlimit", "api"},
+	"controlplane/auth":      {"controlplane/problem", "internal/connlimit", "api"},
 	"controlplane/consensus": {"controlplane/state"},
 	"controlplane/dispatch":  {"api", "controlplane/state", "scheduler", "internal/tracing"},
 	"controlplane/events":    {"api"},

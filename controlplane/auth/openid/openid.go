@@ -5,6 +5,7 @@
 package openid
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/base64"
@@ -106,7 +107,7 @@ func derive(purpose, verifier string) string {
 	return base64.RawURLEncoding.EncodeToString(sum[:])
 }
 
-// Finish returns the person that the provider's answer is about.
+// Finish returns the person that the provider's response is about.
 func (c *Client) Finish(ctx context.Context, p api.Provider, redirect string, answer api.ProviderAnswer) (Person, error) {
 	provider, config, err := c.config(ctx, p, redirect)
 	if err != nil {
@@ -160,14 +161,11 @@ func (c *Client) FinishDevice(ctx context.Context, p api.Provider, deviceCode st
 }
 
 func refused(err error) error {
-	var answer *oauth2.RetrieveError
-	if !errors.As(err, &answer) {
-		return fmt.Errorf("ask the OpenID provider: %w", err)
+	response, ok := errors.AsType[*oauth2.RetrieveError](err)
+	if !ok {
+		return fmt.Errorf("request to the OpenID provider: %w", err)
 	}
-	reason := answer.ErrorDescription
-	if reason == "" {
-		reason = answer.ErrorCode
-	}
+	reason := cmp.Or(response.ErrorDescription, response.ErrorCode)
 	return fmt.Errorf("%w: %s", ErrRefused, reason)
 }
 
