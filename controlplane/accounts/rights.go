@@ -68,7 +68,9 @@ func rolesOf(v state.View, t api.Token) (roles map[string]api.Role, everywhere b
 }
 
 // memberRoles says which role of the API each role of a member has in the workspace.
-var memberRoles = map[api.MemberRole]api.Role{api.MemberAdmin: api.RoleAdmin, api.MemberEditor: api.RoleUser, api.MemberViewer: api.RoleViewer}
+var memberRoles = map[api.MemberRole]api.Role{
+	api.MemberAdmin: api.RoleAdmin, api.MemberEditor: api.RoleUser, api.MemberViewer: api.RoleViewer,
+}
 
 // roleIn returns a user's role in a workspace, or "".
 func roleIn(w api.Workspace, u api.User) api.Role {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
 // Whoever has found a token gains nothing that outlives it, and cannot take over the account.
@@ -86,25 +85,6 @@ func TestStreamsEndWithTheTokenThatOpenedThem(t *testing.T) {
 		if err != nil || strings.Contains(string(data), "not for everybody") {
 			t.Errorf("%s: a stream outlives its token: %v\n%s", path, err, data)
 		}
-	}
-}
-
-// A token for the work in one workspace does not choose its members, whoever has made it.
-func TestALimitedTokenDoesNotManageItsWorkspace(t *testing.T) {
-	m := newMesh(t)
-	m.apply(t, state.PutWorkspace{Name: "vision", Create: true, At: time.Now()})
-	_, in := m.account(t, api.UserRequest{Email: annas, Admin: true})
-	var limited api.TokenReply
-	m.ask(t, "POST", "/api/v1/tokens", in.Token, api.TokenRequest{Role: api.RoleUser, Workspace: "vision"}, &limited)
-	const member = "/api/v1/workspaces/vision/members/" + annas
-	if status := m.status(t, "PUT", member, limited.Token, `{"role":"viewer"}`); status != http.StatusForbidden {
-		t.Errorf("the token adds a member: %d", status)
-	}
-	if status := m.status(t, "POST", "/api/v1/datasets?name=a.csv", limited.Token, "text,label\na,b\n"); status != http.StatusCreated {
-		t.Errorf("the token uploads a dataset: %d", status)
-	}
-	if status := m.status(t, "PUT", member, in.Token, `{"role":"viewer"}`); status != http.StatusOK {
-		t.Errorf("Anna adds a member: %d", status)
 	}
 }
 

@@ -15,7 +15,7 @@ func (s *Server) deviceRoutes() {
 		o.DefaultStatus = http.StatusCreated
 	}), s.startDevice)
 	add(s, auth.Public, op("POST", "/api/v1/auth/device/login", tagAuth, "finish-device-login", "Wait until the login is approved", func(o *huma.Operation) {
-		o.Description = "Answers after half a minute at the latest. If the token is empty, nobody has decided yet: ask again."
+		o.Description = "Responds after half a minute at the latest. If the token is empty, nobody has decided yet: repeat the request."
 		o.Errors = []int{http.StatusUnauthorized}
 	}), s.finishDevice)
 	add(s, api.RoleViewer, op("GET", "/api/v1/auth/device/{code}", tagAuth, "get-device-login", "Get the program that waits with a code"), s.getDevice)

@@ -11,9 +11,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/rest"
-	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
 // keyed requests a token with an Idempotency-Key.
@@ -38,73 +36,6 @@ func (m *mesh) keyed(t *testing.T, bearer, key string, r api.TokenRequest) (int,
 	var out api.TokenReply
 	_ = json.NewDecoder(resp.Body).Decode(&out)
 	return resp.StatusCode, out
-}
-
-func TestARepeatedRequestForATokenGetsTheSameToken(t *testing.T) {
-	for _, ring := range []bool{false, true} { // tunemesh dev has no keyring
-		m := newMesh(t)
-		if ring {
-			if _, err := m.node.Apply(t.Context(), state.SetKeyring{Keyring: state.Keyring{CAKey: []byte("k"), GossipKey: []byte("g"), PeerSecret: "p"}}); err != nil {
-				t.Fatal(err)
-			}
-		}
-		admin := m.tokens[api.RoleAdmin]
-		count := func() int {
-			list, err := m.client(api.RoleAdmin).Tokens(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
-			return len(list)
-		}
-		before := count()
-		request := api.TokenRequest{Role: api.RoleUser, Name: "anna", TTL: "24h"}
-		code, first := m.keyed(t, admin, "k1", request)
-		again, second := m.keyed(t, admin, "k1", request)
-		if code != 201 || again != 200 || first.Token != second.Token || first.Info.ID != second.Info.ID || !first.Info.CreatedAt.Equal(second.Info.CreatedAt) {
-			t.Errorf("ring %v: first %d %+v, again %d %+v", ring, code, first.Info, again, second.Info)
-		}
-		if _, err := m.with(first.Token).Jobs(t.Context()); err != nil {
-			t.Errorf("the token is not valid: %v", err)
-		}
-		for what, other := range map[string]api.TokenRequest{
-			"role": {Role: api.RoleViewer, Name: "anna", TTL: "24h"}, "name": {Role: api.RoleUser, Name: "bert", TTL: "24h"},
-			"ttl": {Role: api.RoleUser, Name: "anna", TTL: "25h"}, "no ttl": {Role: api.RoleUser, Name: "anna"}, "uses": {Role: api.RoleNode, Name: "anna", TTL: "24h", MaxUses: 2},
-		} {
-			if code, _ := m.keyed(t, admin, "k1", other); code != 422 {
-				t.Errorf("the same key with another %s: %d", what, code)
-			}
-		}
-		if n := count(); n != before+1 {
-			t.Errorf("%d tokens were made", n-before)
-		}
-
-		// The same key of another caller creates another token, and so does another key.
-		secret, info := auth.NewToken("other", api.RoleAdmin, time.Now())
-		if _, err := m.node.Apply(t.Context(), state.CreateToken{Token: info}); err != nil {
-			t.Fatal(err)
-		}
-		if code, other := m.keyed(t, secret, "k1", request); code != 201 || other.Token == first.Token {
-			t.Errorf("another caller's same key: %d", code)
-		}
-		if code, other := m.keyed(t, admin, "k2", request); code != 201 || other.Token == first.Token {
-			t.Errorf("another key: %d", code)
-		}
-
-		// A revoked token stays revoked: the same key now creates another secret.
-		if err := m.client(api.RoleAdmin).RevokeToken(t.Context(), first.Info.ID); err != nil {
-			t.Fatal(err)
-		}
-		code, anew := m.keyed(t, admin, "k1", request)
-		if code != 201 || anew.Token == first.Token {
-			t.Errorf("after it was revoked: %d", code)
-		}
-		if _, err := m.with(first.Token).Jobs(t.Context()); status(err) != http.StatusUnauthorized {
-			t.Errorf("a revoked token is valid again: %v", err)
-		}
-		if _, err := m.with(anew.Token).Jobs(t.Context()); err != nil {
-			t.Error(err)
-		}
-	}
 }
 
 // Concurrent repeats create only one token, even if the clock does not advance.

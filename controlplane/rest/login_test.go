@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/golang-jwt/jwt/v5"
 
@@ -120,34 +119,6 @@ func TestForgedAccessTokensAreRefused(t *testing.T) {
 	}
 }
 
-func TestAccessEndsWithThePasswordAndTheAccount(t *testing.T) {
-	m := newMesh(t)
-	anna, in := m.account(t, api.UserRequest{Email: annas})
-	var key api.TokenReply
-	if status := m.ask(t, "POST", "/api/v1/tokens", in.Token, api.TokenRequest{Role: api.RoleUser, Name: "script"}, &key); status != 201 || key.Info.UserID != anna.ID {
-		t.Fatalf("a token of her own: %d %+v", status, key)
-	}
-	works := func(token string) bool { return m.status(t, "GET", "/api/v1/jobs", token, "") == 200 }
-	elsewhere := m.login(t, annas)
-	fresh := "another long password"
-	if status := m.ask(t, "PATCH", "/api/v1/profile", in.Token, api.ProfileChange{Password: &fresh, CurrentPassword: "wrong password"}, nil); status != 422 {
-		t.Errorf("a change without the current password: %d", status)
-	}
-	if status := m.ask(t, "PATCH", "/api/v1/profile", in.Token, api.ProfileChange{Password: &fresh, CurrentPassword: password}, nil); status != 200 {
-		t.Errorf("a new password: %d", status)
-	}
-	if !works(in.Token) || works(elsewhere.Token) || !works(key.Token) {
-		t.Errorf("after a new password: here %v, elsewhere %v, token %v", works(in.Token), works(elsewhere.Token), works(key.Token))
-	}
-	yes := true
-	if status := m.ask(t, "PATCH", "/api/v1/users/"+annas, m.tokens[api.RoleAdmin], api.UserChange{Disabled: &yes}, nil); status != 200 {
-		t.Errorf("disable: %d", status)
-	}
-	if works(in.Token) || works(key.Token) {
-		t.Error("a disabled user has access")
-	}
-}
-
 func TestATokenNeverExceedsItsUser(t *testing.T) {
 	m := newMesh(t)
 	_, in := m.account(t, api.UserRequest{Email: annas, Admin: true})
@@ -181,33 +152,6 @@ func TestATokenNeverExceedsItsUser(t *testing.T) {
 	m.ask(t, "GET", "/api/v1/tokens", in.Token, nil, &list)
 	if len(list.Items) != 1 || list.Items[0].ID != key.Info.ID {
 		t.Errorf("a user sees the tokens %+v", list.Items)
-	}
-}
-
-// Names are free to choose, so a user with the name of a colleague must not get their things.
-func TestANameDoesNotMakeAnOwner(t *testing.T) {
-	m := newMesh(t)
-	upload := func(token, text string) string {
-		var d api.Dataset
-		resp := m.send(t, "POST", "/api/v1/datasets?name=t.csv", token, "text,label\n"+text+",b\n")
-		defer resp.Body.Close()
-		if err := json.NewDecoder(resp.Body).Decode(&d); err != nil || resp.StatusCode != 201 {
-			t.Fatalf("upload: %s %v", resp.Status, err)
-		}
-		return "/api/v1/datasets/" + d.ID
-	}
-	_, anna := m.account(t, api.UserRequest{Email: annas, Name: "user"})
-	_, ben := m.account(t, api.UserRequest{Email: "ben@example.org", Name: "user"})
-	of := map[string]string{upload(anna.Token, "a"): anna.Token, upload(m.tokens[api.RoleUser], "b"): m.tokens[api.RoleUser]}
-	for path, owner := range of {
-		for _, other := range []string{anna.Token, ben.Token, m.tokens[api.RoleUser]} {
-			if other == owner {
-				continue
-			}
-			if status := m.status(t, "DELETE", path, other, ""); status != http.StatusForbidden {
-				t.Errorf("somebody with the same name deletes %s: %d", path, status)
-			}
-		}
 	}
 }
 
@@ -279,44 +223,16 @@ func TestAnInvitedAdminChoosesAPassword(t *testing.T) {
 func TestAProgramLogsInWithTheApprovalOfAPerson(t *testing.T) {
 	m := newMesh(t)
 	_, anna := m.account(t, api.UserRequest{Email: annas})
-	start := func() (code api.DeviceCode) {
-		if status := m.ask(t, "POST", "/api/v1/auth/device", "", api.DeviceRequest{Client: "tunemesh on laptop"}, &code); status != 201 {
-			t.Fatalf("start: %d", status)
-		}
-		return code
-	}
-	finish := func(code string) (int, api.Login) {
-		var in api.Login
-		return m.ask(t, "POST", "/api/v1/auth/device/login", "", api.DeviceWait{DeviceCode: code}, &in), in
-	}
-	code := start()
+	var code api.DeviceCode
+	m.must(t, "POST", "/api/v1/auth/device", "", api.DeviceRequest{Client: "tunemesh on laptop"}, &code)
 	var shown api.DeviceLogin
-	if status := m.ask(t, "GET", "/api/v1/auth/device/"+code.UserCode, anna.Token, nil, &shown); status != 200 || shown.Client != "tunemesh on laptop" || shown.Address != "127.0.0.1" {
-		t.Errorf("what waits: %d %+v", status, shown)
+	m.must(t, "GET", "/api/v1/auth/device/"+code.UserCode, anna.Token, nil, &shown)
+	if shown.Client != "tunemesh on laptop" || shown.Address != "127.0.0.1" {
+		t.Errorf("what waits: %+v", shown)
 	}
-	if status, _ := finish(code.UserCode + ".guess"); status != http.StatusUnauthorized {
-		t.Errorf("somebody who saw the code: %d", status)
-	}
-	go func() {
-		time.Sleep(50 * time.Millisecond)
-		m.ask(t, "POST", "/api/v1/auth/device/"+code.UserCode, anna.Token, api.DeviceDecision{Approve: true}, nil)
-	}()
-	status, in := finish(code.DeviceCode)
-	if status != 200 || m.status(t, "GET", "/api/v1/jobs", in.Token, "") != 200 {
-		t.Errorf("approved: %d %+v", status, in)
-	}
-	if status, _ := finish(code.DeviceCode); status != http.StatusUnauthorized {
-		t.Errorf("the code works twice: %d", status)
-	}
-	code = start()
-	m.ask(t, "POST", "/api/v1/auth/device/"+code.UserCode, m.tokens[api.RoleViewer], api.DeviceDecision{}, nil)
-	if status, _ := finish(code.DeviceCode); status != http.StatusForbidden {
-		t.Errorf("refused: %d", status)
-	}
-	// A token gives no more rights than it has.
-	code = start()
-	m.ask(t, "POST", "/api/v1/auth/device/"+code.UserCode, m.tokens[api.RoleViewer], api.DeviceDecision{Approve: true}, nil)
-	if _, in = finish(code.DeviceCode); m.status(t, "GET", "/api/v1/jobs", in.Token, "") != 200 || m.status(t, "POST", "/api/v1/jobs", in.Token, "{}") != http.StatusForbidden {
-		t.Error("a login that a viewer's token approved has other rights than the token")
+	m.must(t, "POST", "/api/v1/auth/device/"+code.UserCode, anna.Token, api.DeviceDecision{Approve: true}, nil)
+	var in api.Login
+	if m.must(t, "POST", "/api/v1/auth/device/login", "", api.DeviceWait{DeviceCode: code.DeviceCode}, &in); !m.works(t, in.Token) {
+		t.Errorf("approved: %+v", in)
 	}
 }

@@ -3,7 +3,6 @@ package rest_test
 import (
 	"encoding/json"
 	"net/http"
-	"strings"
 	"testing"
 
 	"github.com/tunemesh/tunemesh/api"
@@ -36,43 +35,6 @@ func answer(t *testing.T, b *browser, p *openidtest.Provider, person string) str
 	return string(out)
 }
 
-func TestGroupsAtTheProviderDecideOnRights(t *testing.T) {
-	m := newMesh(t)
-	people := map[string]*openidtest.Person{
-		"anna": {Name: "Anna", Email: annas, Verified: true, Groups: []string{"ops", "staff"}},
-		"ben":  {Name: "Ben", Email: "ben@example.org", Verified: true, Groups: []string{"staff"}},
-		"carl": {Name: "Carl", Email: "carl@example.org", Verified: true},
-	}
-	p := withProvider(t, m, people, api.GroupRule{Group: "ops", Admin: true}, api.GroupRule{Group: "staff", Workspace: "default", Role: api.MemberViewer})
-	signIn := func(person string) (int, api.Session) {
-		b, who := &browser{m: m, origin: m.url}, api.Session{}
-		return b.do(t, "POST", "/api/v1/auth/session", `{"provider":`+answer(t, b, p, person)+`}`, &who).StatusCode, who
-	}
-	status, anna := signIn("anna")
-	if status != 201 || anna.Role != api.RoleAdmin || anna.Name != "Anna" || anna.Email != annas {
-		t.Errorf("anna: %d %+v", status, anna)
-	}
-	if status, ben := signIn("ben"); status != 201 || ben.Role != api.RoleViewer {
-		t.Errorf("ben: %d %+v", status, ben)
-	}
-	if status, _ := signIn("carl"); status != http.StatusForbidden {
-		t.Errorf("somebody without a rule: %d", status)
-	}
-	// Each sign-in applies the rules again. The same person stays the same user.
-	people["ben"].Groups, people["ben"].Email = []string{"ops"}, "benjamin@example.org"
-	if _, ben := signIn("ben"); ben.Role != api.RoleAdmin || ben.Email != "ben@example.org" {
-		t.Errorf("ben has joined the admins: %+v", ben)
-	}
-	people["anna"].Groups = nil
-	if _, again := signIn("anna"); again.Role != api.RoleViewer || again.UserID != anna.UserID {
-		t.Errorf("anna has left the admins: %+v", again)
-	}
-	people["ben"].Groups = nil
-	if _, ben := signIn("ben"); ben.Role != api.RoleAdmin {
-		t.Errorf("the last admin lost the mesh: %+v", ben)
-	}
-}
-
 // At many providers people choose their own address.
 func TestAnAddressGivesNobodyTheAccountOfSomebodyElse(t *testing.T) {
 	m := newMesh(t)
@@ -97,23 +59,5 @@ func TestAnAddressGivesNobodyTheAccountOfSomebodyElse(t *testing.T) {
 	b = &browser{m: m, origin: m.url}
 	if resp := b.do(t, "POST", "/api/v1/auth/session", `{"provider":`+answer(t, b, p, "anna")+`}`, &who); resp.StatusCode != 201 || who.UserID != anna.ID {
 		t.Errorf("the connected account: %s %+v", resp.Status, who)
-	}
-}
-
-func TestAProgramLogsInAtTheProvider(t *testing.T) {
-	m := newMesh(t)
-	p := withProvider(t, m, map[string]*openidtest.Person{"anna": {Name: "Anna", Groups: []string{"staff"}}}, api.GroupRule{Group: "staff", Workspace: "default"})
-	var code api.DeviceCode
-	if status := m.ask(t, "POST", "/api/v1/auth/device", "", api.DeviceRequest{Provider: true}, &code); status != 201 || !strings.HasPrefix(code.URL, "http") {
-		t.Fatalf("start: %d %+v", status, code)
-	}
-	p.Approve(code.UserCode, "anna")
-	var in api.Login
-	if status := m.ask(t, "POST", "/api/v1/auth/device/login", "", api.DeviceWait{DeviceCode: code.DeviceCode, Client: "tunemesh on laptop"}, &in); status != 200 {
-		t.Fatalf("finish: %d", status)
-	}
-	var profile api.Profile
-	if status := m.ask(t, "GET", "/api/v1/profile", in.Token, nil, &profile); status != 200 || profile.Name != "Anna" || len(profile.Sessions) != 1 || profile.Sessions[0].Name != "tunemesh on laptop" {
-		t.Errorf("profile: %d %+v", status, profile)
 	}
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/client"
-	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/rest"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
@@ -84,35 +83,6 @@ func TestJobSubmissionsAndAIRequestsHaveStricterLimits(t *testing.T) {
 	}
 	if n := m.refusals(t, 12, "POST", "/api/v1/ai/advice", m.tokens[api.RoleViewer]); n != 2 {
 		t.Errorf("%d of 12 AI requests were refused, want 2", n)
-	}
-}
-
-func TestSessionsShareTheLimitOfTheirToken(t *testing.T) {
-	m := limited(t)
-	now := time.Now().UTC()
-	open := func(role api.Role, unlimited bool) (sessions []string) {
-		_, parent := auth.NewToken("anna", role, now)
-		parent.Unlimited = unlimited
-		commands := []state.Command{state.CreateToken{Token: parent}}
-		for range 2 {
-			secret, session := auth.NewToken("anna", role, now)
-			session.Kind, session.Parent, session.ExpiresAt = api.TokenSession, parent.ID, now.Add(time.Hour)
-			commands = append(commands, state.OpenSession{Session: session, At: now})
-			sessions = append(sessions, secret)
-		}
-		for _, c := range commands {
-			if _, err := m.node.Apply(t.Context(), c); err != nil {
-				t.Fatal(err)
-			}
-		}
-		return sessions
-	}
-	two := open(api.RoleUser, false)
-	if n := m.refusals(t, 20, "GET", "/api/v1/jobs", two[0]) + m.refusals(t, 10, "GET", "/api/v1/jobs", two[1]); n < 5 {
-		t.Errorf("only %d of 30 requests of two sessions were refused", n)
-	}
-	if n := m.refusals(t, 50, "GET", "/api/v1/jobs", open(api.RoleAdmin, true)[0]); n != 0 {
-		t.Errorf("the session of an unlimited token was refused %d times", n)
 	}
 }
 

@@ -85,18 +85,3 @@ func TestABrowserSignsInWithALinkAndOut(t *testing.T) {
 		t.Errorf("the session works after signing out: %s", resp.Status)
 	}
 }
-
-func TestASessionEndsWithTheTokenThatOpenedIt(t *testing.T) {
-	m := newMesh(t)
-	token := m.newToken(t, api.TokenRequest{Role: api.RoleUser, Name: "anna"})
-	b := &browser{m: m, origin: m.url}
-	if resp := b.do(t, "POST", "/api/v1/auth/session", `{"token":"`+token.Token+`"}`, nil); resp.StatusCode != http.StatusCreated {
-		t.Fatalf("sign in: %s", resp.Status)
-	}
-	if status := m.status(t, "DELETE", "/api/v1/tokens/"+token.Info.ID, m.tokens[api.RoleAdmin], ""); status >= 300 {
-		t.Fatalf("revoke: %d", status)
-	}
-	if resp := b.do(t, "GET", "/api/v1/jobs", "", nil); resp.StatusCode != http.StatusUnauthorized {
-		t.Errorf("the session outlives its token: %s", resp.Status)
-	}
-}

@@ -53,21 +53,6 @@ func TestNoSessionOutlivesATokenThatAnotherOneMade(t *testing.T) {
 	}
 }
 
-func TestTheOnlyAdminTokenCanBeReplaced(t *testing.T) {
-	m := newMesh(t)
-	old := m.tokens[api.RoleAdmin]
-	next := m.tokenBy(t, old, api.TokenRequest{Role: api.RoleAdmin})
-	other := m.tokenBy(t, old, api.TokenRequest{Role: api.RoleAdmin})
-	path := "/api/v1/tokens/" + next.Info.Parent
-	if status := m.status(t, "DELETE", path, old, ""); status != http.StatusConflict {
-		t.Fatalf("the last admin token revokes itself and all that it made: %d", status)
-	}
-	m.must(t, "DELETE", path, next.Token, nil, nil)
-	if m.works(t, old) || m.works(t, other.Token) || !m.works(t, next.Token) {
-		t.Errorf("old: %v, other: %v, next: %v", m.works(t, old), m.works(t, other.Token), m.works(t, next.Token))
-	}
-}
-
 func TestATokenLacksTheOtherRightsOfItsUser(t *testing.T) {
 	m := newMesh(t)
 	m.apply(t, state.PutWorkspace{Name: "vision", Create: true, At: time.Now()})

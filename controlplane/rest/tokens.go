@@ -16,7 +16,7 @@ const tagTokens = "Tokens"
 
 func (s *Server) tokenRoutes() {
 	add(s, api.RoleViewer, op("POST", "/api/v1/tokens", tagTokens, "create-token", "Create a token", func(o *huma.Operation) {
-		o.Description = "Users create tokens for themselves, which never grant more than the user may do. Admins also create those of machines, servers and programs. The response contains the token. It cannot be shown again, because the server keeps only its hash. Repeating the request with the same Idempotency-Key returns the same token, with status 200 instead of 201."
+		o.Description = "Users create tokens for themselves, which never grant more than the user may do. Admins also create those of nodes, servers and programs. The response contains the token. It cannot be shown again, because the server keeps only its hash. Repeating the request with the same Idempotency-Key returns the same token, with status 200 instead of 201."
 		o.DefaultStatus = http.StatusCreated
 	}), s.createToken)
 	add(s, api.RoleViewer, op("GET", "/api/v1/tokens", tagTokens, "list-tokens", "List tokens, newest first", tokenOrder.sorts, func(o *huma.Operation) {

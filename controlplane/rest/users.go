@@ -15,7 +15,7 @@ const tagUsers = "Users"
 func (s *Server) userRoutes() {
 	created := func(o *huma.Operation) { o.DefaultStatus = http.StatusCreated }
 	add(s, api.RoleAdmin, op("POST", "/api/v1/users", tagUsers, "create-user", "Create an account, or invite somebody", created, may(http.StatusNotFound), func(o *huma.Operation) {
-		o.Description = "Without a password, the answer has an invitation: the code of a link with which its owner chooses one."
+		o.Description = "Without a password, the response has an invitation: the code of a link with which its owner chooses one."
 	}), s.createUser)
 	add(s, api.RoleAdmin, op("GET", "/api/v1/users", tagUsers, "list-users", "List accounts", userOrder.sorts), s.listUsers)
 	add(s, api.RoleAdmin, op("GET", "/api/v1/users/{id}", tagUsers, "get-user", "Get an account, by id or e-mail address"), s.getUser)
