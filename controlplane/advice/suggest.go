@@ -1,4 +1,4 @@
-package rest
+package advice
 
 import (
 	"cmp"
@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api"
@@ -15,90 +14,92 @@ import (
 	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/reader"
 	"github.com/tunemesh/tunemesh/internal/assistant"
+	"github.com/tunemesh/tunemesh/internal/human"
 	"github.com/tunemesh/tunemesh/internal/results"
 	"github.com/tunemesh/tunemesh/trainer/plan"
 )
 
-// defaultMinutes is how long a suggested training may take.
+// defaultMinutes is how long a suggested training run may take.
 const defaultMinutes = 30
 
-type suggestIn struct{ Body api.ConfigRequest }
-
-func (s *Server) suggestConfig(ctx context.Context, in *suggestIn) (*one[api.ConfigAdvice], error) {
-	fixed, err := planning.CheckConfig(in.Body.Config)
+// SuggestConfig chooses a base model and the settings that the request leaves open, from the data, the nodes of the
+// mesh and earlier jobs on the same data.
+func (a Advisor) SuggestConfig(ctx context.Context, r api.ConfigRequest) (out api.ConfigAdvice, err error) {
+	fixed, err := planning.CheckConfig(r.Config)
 	if err != nil {
-		return nil, err
+		return out, err
 	}
-	if t := in.Body.TaskType; t != "" && !slices.Contains(contract.Tasks, t) {
-		return nil, problem.Field("task_type", "is %q, want one of %s", t, strings.Join(contract.Tasks, ", "))
+	if t := r.TaskType; t != "" && !slices.Contains(contract.Tasks, t) {
+		return out, problem.Field("task_type", "is %q, want one of %s", t, strings.Join(contract.Tasks, ", "))
 	}
-	if fixed.Model != "" {
-		if _, err := s.view(ctx).Model(fixed.Model); err != nil {
-			return nil, problem.Field("config.model", "is %q, which is not a base model of this mesh", fixed.Model)
-		}
+	if _, err := a.View.Model(fixed.Model); fixed.Model != "" && err != nil {
+		return out, problem.Field("config.model", "is %q, which is not a base model of this mesh", fixed.Model)
 	}
-	size, data, err := s.sizeOf(ctx, in.Body)
+	size, data, err := a.sizeOf(ctx, r)
 	if err != nil {
-		return nil, err
+		return out, err
 	}
-	earlier, err := s.earlier(ctx, in.Body.DatasetID)
+	jobs, err := a.jobsOn(r.DatasetID)
 	if err != nil {
-		return nil, err
+		return out, err
 	}
+	earlier := lessons(jobs)
 	findings := assistant.Suggest(data, earlier, fixed)
-	config, err := mergedPatches(in.Body.Config, findings)
-	if err != nil {
-		return nil, err
+	out = api.ConfigAdvice{Settings: []api.PlanSetting{}, Choices: []api.ModelChoice{}, ConfigPatch: json.RawMessage("{}")}
+	for _, f := range findings {
+		out.Settings = append(out.Settings, *f.Setting)
+		out.ConfigPatch, _ = api.MergePatch(out.ConfigPatch, f.ConfigPatch) // both are our own objects
 	}
-	dataset, _ := s.view(ctx).Dataset(in.Body.DatasetID) // the data may also be described by the request
-	list, plans, err := s.candidates(ctx, dataset.Workspace, config, size)
+	merged, err := api.MergePatch(out.ConfigPatch, r.Config)
 	if err != nil {
-		return nil, err
+		return api.ConfigAdvice{}, err
 	}
-	list = assistant.Choose(data, list, float64(cmp.Or(in.Body.MaxMinutes, defaultMinutes))*60, fixed.Model)
-	out := suggestion(list, plans, findings, fixed, config)
-	out.Advice.Findings = append(out.Advice.Findings, earlierFindings(earlier)...)
-	out.Text = assistant.Plain(out.Findings)
-	s.word(&out.Advice)
-	return &one[api.ConfigAdvice]{out}, nil
+	config, err := contract.ParseConfig(merged, false)
+	if err != nil {
+		return api.ConfigAdvice{}, problem.Field("config", "%s", err)
+	}
+	config = config.WithDefaults()
+	out.Epochs, out.Rank = config.Training.Epochs, config.Training.Rank
+
+	dataset, _ := a.View.Dataset(r.DatasetID) // the data may also be described by the request
+	list, trials := a.candidates(ctx, dataset.Workspace, config, size)
+	list = assistant.Choose(data, list, float64(cmp.Or(r.MaxMinutes, defaultMinutes))*60, fixed.Model)
+	for _, m := range list {
+		out.Choices = append(out.Choices, m.ModelChoice)
+	}
+	if len(list) > 0 && list[0].InMesh {
+		first := adopt(&out, list[0], trials[list[0].Model], fixed.Model == "")
+		findings = slices.Concat([]api.AdviceFinding{first}, findings, betterModel(list))
+	}
+	out.Advice = worded(append(findings, earlierScores(earlier)...))
+	return out, nil
 }
 
-// sizeOf returns how much data there is.
-func (s *Server) sizeOf(ctx context.Context, r api.ConfigRequest) (api.PlanData, assistant.Data, error) {
-	data := assistant.Data{Task: r.TaskType, Language: r.Language}
-	if r.Data != nil || r.DatasetID == "" || !s.Reader.Previews() {
-		var size api.PlanData
-		if r.Data != nil {
-			size = *r.Data
-		}
-		data.Samples = size.Samples
-		return size, data, nil
+// sizeOf returns how much data there is, and of which kind.
+func (a Advisor) sizeOf(ctx context.Context, r api.ConfigRequest) (api.PlanData, assistant.Data, error) {
+	if r.Data != nil || r.DatasetID == "" || !a.Previews {
+		size := *cmp.Or(r.Data, &api.PlanData{})
+		return size, assistant.Data{Task: r.TaskType, Language: r.Language, Samples: size.Samples}, nil
 	}
-	p, found, err := s.inspector(ctx).Preview(ctx, r.DatasetID, reader.Options{Config: r.Config, Samples: 20, Advise: true})
+	p, found, err := a.Data.Preview(ctx, r.DatasetID, reader.Options{Config: r.Config, Samples: 20, Advise: true})
 	if err != nil {
-		return api.PlanData{}, data, err
+		return api.PlanData{}, assistant.Data{}, err
 	}
-	data.Task, data.Language, data.Samples = cmp.Or(data.Task, found.TaskType), cmp.Or(data.Language, found.Language), p.Samples
+	data := assistant.Data{Task: cmp.Or(r.TaskType, found.TaskType), Language: cmp.Or(r.Language, found.Language), Samples: p.Samples}
 	return api.PlanData{Samples: p.Samples, Tokens: p.Tokens}, data, nil
 }
 
-// earlier returns what jobs on the same data have shown, the newest first.
-func (s *Server) earlier(ctx context.Context, dataset string) ([]assistant.Earlier, error) {
-	jobs, err := s.jobsOn(ctx, dataset)
-	if err != nil {
-		return nil, err
-	}
-	var out []assistant.Earlier
+// lessons returns what each job has shown.
+func lessons(jobs []api.JobDetail) (out []assistant.Earlier) {
 	for _, j := range jobs {
-		e := assistant.Earlier{JobID: j.ID, Model: j.Model}
 		set := settingsOf(j)
-		e.Epochs = set.Epochs
+		e := assistant.Earlier{JobID: j.ID, Model: j.Model, Epochs: set.Epochs}
 		if !set.OwnRate {
 			e.LearningRate = set.LearningRate
 		}
-		for _, st := range j.Stages {
-			e.Diverged = e.Diverged || st.Error != nil && (st.Error.Code == contract.CodeDiverged || st.Error.Code == contract.CodeLossExploding)
-		}
+		e.Diverged = slices.ContainsFunc(j.Stages, func(st api.Stage) bool {
+			return st.Error != nil && (st.Error.Code == contract.CodeDiverged || st.Error.Code == contract.CodeLossExploding)
+		})
 		if t, ok := results.TrainingOf(j.Stages); ok && t["steps"] > 0 {
 			// A run that was still at its best when max_steps ended it says nothing against more epochs.
 			if best := t["best_step"] / t["steps"] * t["epochs"]; set.MaxSteps == 0 || best < t["epochs"]-0.5 {
@@ -110,141 +111,95 @@ func (s *Server) earlier(ctx context.Context, dataset string) ([]assistant.Earli
 				e.Score = strings.ToLower(scores[0].Title) + " " + scores[0].Text()
 			}
 		}
-		if e.Diverged || e.BestEpoch > 0 || e.Score != "" {
-			out = append(out, e)
-		}
+		out = append(out, e)
 	}
-	return out, nil
+	return out
 }
 
-func earlierFindings(list []assistant.Earlier) (out []api.AdviceFinding) {
+func earlierScores(list []assistant.Earlier) (out []api.AdviceFinding) {
 	for _, e := range list {
 		if e.Score != "" && len(out) < 3 {
-			out = append(out, api.AdviceFinding{Rule: "earlier_score", Message: fmt.Sprintf("job %s reached %s on the same data with %s", e.JobID, e.Score, e.Model), Confidence: 0.95, Evidence: api.AdviceEvidence{Jobs: []string{e.JobID}}})
+			out = append(out, api.AdviceFinding{Rule: "earlier_score", Confidence: 0.95, Evidence: api.AdviceEvidence{Jobs: []string{e.JobID}},
+				Message: fmt.Sprintf("job %s reached %s on the same data with %s", e.JobID, e.Score, e.Model)})
 		}
 	}
 	return out
 }
 
-// mergedPatches returns a config with the patches of findings. Settings of the config stay.
-func mergedPatches(config json.RawMessage, findings []api.AdviceFinding) (json.RawMessage, error) {
-	merged := json.RawMessage("{}")
-	var err error
-	for _, layer := range append(patchesOf(findings), config) {
-		if merged, err = api.MergePatch(merged, layer); err != nil {
-			return nil, err
+// candidates plans the training run with every base model of the mesh, and with those that could be pulled.
+func (a Advisor) candidates(ctx context.Context, workspace string, c contract.Config, size api.PlanData) (
+	list []assistant.Candidate, trials map[string]planning.Trial) {
+	trials = map[string]planning.Trial{}
+	consider := func(model, pull, languages string, shape plan.Shape) {
+		t := a.Try(workspace, c, model, shape, size)
+		one := assistant.Candidate{InMesh: pull == "", Languages: languages}
+		one.ModelChoice = api.ModelChoice{Model: model, Parameters: shape.Parameters(), MemoryBytes: t.Plan.Estimate.Total(), Pull: pull}
+		if !t.Fits {
+			one.Misfit = fmt.Sprintf("does not fit: needs %s of memory", human.Memory(one.MemoryBytes))
 		}
-	}
-	return merged, nil
-}
-
-func patchesOf(findings []api.AdviceFinding) (out []json.RawMessage) {
-	for _, f := range findings {
-		out = append(out, f.ConfigPatch)
-	}
-	return out
-}
-
-// candidates plans the training with every base model of the mesh, and with those that could be pulled.
-func (s *Server) candidates(ctx context.Context, workspace string, config json.RawMessage, size api.PlanData) ([]assistant.Candidate, map[string]planning.Trial, error) {
-	c, err := contract.ParseConfig(config, false)
-	if err != nil {
-		return nil, nil, problem.Field("config", "%s", err)
-	}
-	c = c.WithDefaults()
-	view := s.view(ctx)
-	planner := s.planner(ctx, view)
-	plans := map[string]planning.Trial{}
-	var out []assistant.Candidate
-	consider := func(one assistant.Candidate, shape plan.Shape) {
-		p := planner.Try(workspace, c, one.Model, shape, size)
-		one.MemoryBytes = p.Plan.Estimate.Total()
-		if !p.Fits {
-			one.Misfit = fmt.Sprintf("does not fit: needs %s of memory", plan.Bytes(one.MemoryBytes))
+		if t.Time != nil {
+			one.Seconds = t.Time.Seconds
 		}
-		if p.Time != nil {
-			one.Seconds = p.Time.Seconds
-		}
-		plans[one.Model] = p
-		out = append(out, one)
+		list, trials[model] = append(list, one), t
 	}
-	sources := map[string]bool{}
-	for _, m := range view.Models() {
-		shape, err := planner.Files.Shape(ctx, m)
+	pulled := map[string]bool{}
+	for _, m := range a.View.Models() {
+		shape, err := a.Files.Shape(ctx, m)
 		if err != nil {
-			s.Log.Info("cannot plan with a base model now", "model", m.Name, "error", err)
+			a.Postponed("", fmt.Errorf("base model %s: %w", m.Name, err))
 			continue
 		}
 		source, _, _ := strings.Cut(strings.TrimPrefix(m.Source, "hf:"), "@")
-		sources[source] = true
+		pulled[source] = true
 		languages := ""
-		for _, known := range assistant.KnownModels {
-			if known.Name == source {
-				languages = known.Languages
-			}
-		}
-		if m.Name == s.DefaultModel && m.Source == "" { // the bundled model
+		if i := slices.IndexFunc(assistant.KnownModels, func(k assistant.Known) bool { return k.Name == source }); i >= 0 {
+			languages = assistant.KnownModels[i].Languages
+		} else if m.Name == a.DefaultModel && m.Source == "" { // the bundled model
 			languages = "en,de"
 		}
-		consider(assistant.Candidate{ModelChoice: api.ModelChoice{Model: m.Name, Parameters: shape.Parameters()}, InMesh: true, Languages: languages}, shape)
+		consider(m.Name, "", languages, shape)
 	}
 	for _, known := range assistant.KnownModels {
-		if !sources[known.Name] {
-			consider(assistant.Candidate{ModelChoice: api.ModelChoice{Model: known.Name, Parameters: known.Shape.Parameters(), Pull: "tunemesh model pull hf:" + known.Name}, Languages: known.Languages}, known.Shape)
+		if !pulled[known.Name] {
+			consider(known.Name, "tunemesh model pull hf:"+known.Name, known.Languages, known.Shape)
 		}
 	}
-	return out, plans, nil
+	return list, trials
 }
 
-// suggestion puts the parts of the advice together. The first candidate is the suggested model.
-func suggestion(list []assistant.Candidate, plans map[string]planning.Trial, findings []api.AdviceFinding, fixed contract.Config, config json.RawMessage) api.ConfigAdvice {
-	out := api.ConfigAdvice{Settings: []api.PlanSetting{}, Choices: []api.ModelChoice{}}
-	c, _ := contract.ParseConfig(config, false)
-	c = c.WithDefaults()
-	out.Epochs, out.Rank = c.Training.Epochs, c.Training.Rank
-	patch, _ := mergedPatches(nil, findings)
-	for _, f := range findings {
-		out.Settings = append(out.Settings, *f.Setting)
+// adopt puts the suggested model and its plan into the advice, and returns the finding that says so. open means
+// that the user has not chosen a model.
+func adopt(out *api.ConfigAdvice, best assistant.Candidate, t planning.Trial, open bool) api.AdviceFinding {
+	out.Model, out.MemoryBytes, out.Device, out.Time = best.Model, best.MemoryBytes, t.Node, t.Time
+	out.BatchSize, out.LearningRate, out.Precision = t.Plan.Training.BatchSize, t.Plan.Training.LearningRate, t.Plan.Run.Precision
+	for _, s := range t.Plan.Settings {
+		out.Settings = append(out.Settings, api.PlanSetting(s))
+		if s.Field == "training.compute" {
+			out.Precision = s.Value
+		}
 	}
+	memory := human.Memory(best.MemoryBytes)
+	if !t.Fits {
+		return api.AdviceFinding{Rule: "too_large", Confidence: 0.9, Fix: "choose a smaller base model, or add a node with more memory",
+			Message: fmt.Sprintf("%s does not fit on any node of the mesh: it needs %s of memory", best.Model, memory)}
+	}
+	if open {
+		out.ConfigPatch, _ = api.MergePatch(out.ConfigPatch, contract.Patch(map[string]any{"model": best.Model}))
+	}
+	message := fmt.Sprintf("tune %s for %s with rank %d", best.Model, human.Plural(out.Epochs, "epoch"), out.Rank)
+	if t.Time != nil {
+		message += fmt.Sprintf(", which takes about %s on %s and needs %s of memory", assistant.Duration(t.Time.Seconds), t.Node, memory)
+	}
+	return api.AdviceFinding{Rule: "model_choice", Message: message, Fix: "it is " + best.Note, Confidence: 0.75, ConfigPatch: out.ConfigPatch}
+}
+
+// betterModel names a model that is worth pulling, if there is one. The first candidate is the suggested one.
+func betterModel(list []assistant.Candidate) []api.AdviceFinding {
 	for _, m := range list {
-		out.Choices = append(out.Choices, m.ModelChoice)
-	}
-	if len(list) == 0 || !list[0].InMesh {
-		out.ConfigPatch, out.Findings = patch, findings
-		return out
-	}
-	best := list[0]
-	p := plans[best.Model]
-	t := p.Plan.Training
-	out.Model, out.BatchSize, out.LearningRate, out.Precision = best.Model, t.BatchSize, t.LearningRate, p.Plan.Run.Precision
-	out.Device, out.MemoryBytes, out.Time = p.Node, best.MemoryBytes, p.Time
-	for _, st := range p.Plan.Settings {
-		out.Settings = append(out.Settings, api.PlanSetting(st))
-		if st.Field == "training.compute" {
-			out.Precision = st.Value
+		if list[0].Misfit == "" && !m.InMesh && m.Better && m.Parameters > list[0].Parameters {
+			return []api.AdviceFinding{{Rule: "better_model", Confidence: 0.7,
+				Message: m.Model + " is " + m.Note, Fix: "run " + m.Pull + " to add it to the mesh"}}
 		}
 	}
-	if best.Misfit != "" {
-		tooLarge := api.AdviceFinding{Rule: "too_large", Confidence: 0.9, Fix: "choose a smaller base model, or add a node with more memory",
-			Message: fmt.Sprintf("%s does not fit on any node of the mesh: it needs %s of memory", best.Model, plan.Bytes(best.MemoryBytes))}
-		out.ConfigPatch, out.Findings = patch, append([]api.AdviceFinding{tooLarge}, findings...)
-		return out
-	}
-	if fixed.Model == "" {
-		patch, _ = api.MergePatch(patch, json.RawMessage(`{"model":`+strconv.Quote(best.Model)+`}`))
-	}
-	out.ConfigPatch = patch
-	message := fmt.Sprintf("tune %s for %d epochs with rank %d", best.Model, out.Epochs, out.Rank)
-	if p.Time != nil {
-		message += fmt.Sprintf(", which takes about %s on %s and needs %s of memory", assistant.Duration(p.Time.Seconds), p.Node, plan.Bytes(best.MemoryBytes))
-	}
-	first := api.AdviceFinding{Rule: "model_choice", Message: message, Fix: "it is " + best.Note, Confidence: 0.75, ConfigPatch: patch}
-	out.Findings = append([]api.AdviceFinding{first}, findings...)
-	for _, m := range list[1:] {
-		if !m.InMesh && m.Better && m.Parameters > best.Parameters {
-			out.Findings = append(out.Findings, api.AdviceFinding{Rule: "better_model", Message: fmt.Sprintf("%s is %s", m.Model, m.Note), Fix: "run " + m.Pull + " to add it to the mesh", Confidence: 0.7})
-			break
-		}
-	}
-	return out
+	return nil
 }

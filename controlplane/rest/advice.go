@@ -1,34 +1,17 @@
 package rest
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"reflect"
-	"slices"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/controlplane/advice"
 	"github.com/tunemesh/tunemesh/controlplane/events"
 	"github.com/tunemesh/tunemesh/controlplane/problem"
-	"github.com/tunemesh/tunemesh/controlplane/reader"
-	"github.com/tunemesh/tunemesh/controlplane/state"
-	"github.com/tunemesh/tunemesh/internal/assistant"
-	"github.com/tunemesh/tunemesh/internal/results"
-)
-
-const (
-	// advicePoints is how many points of a curve the assistant reads.
-	advicePoints = 2000
-	// failedLines is how many of the last lines of a failed attempt it reads.
-	failedLines = 400
-	// earlierJobs is how many jobs on the same data it learns from.
-	earlierJobs = 20
 )
 
 // adviceRoutes registers the routes of the assistant.
@@ -49,35 +32,49 @@ func (s *Server) adviceRoutes() {
 	}), s.streamAnswer)
 }
 
-// word replaces the text of an advice by that of a language model, if there is one and it has answered.
-func (s *Server) word(a *api.Advice) {
-	if a.Findings == nil {
-		a.Findings = []api.AdviceFinding{}
-	}
-	if s.Wording == nil || len(a.Findings) == 0 {
-		return
-	}
-	answer := s.Wording.Word(a.Findings)
-	if answer == nil {
-		return
-	}
-	if text, ok := answer.Text(); ok {
-		a.Text, a.WordedBy = text, answer.Model
-	} else if !answer.Ended() {
-		a.AnswerID = answer.ID
-	}
+// advisor advises the caller.
+func (s *Server) advisor(ctx context.Context) advice.Advisor {
+	return advice.Advisor{Planner: s.planner(ctx, s.view(ctx)), Data: s.inspector(ctx), Previews: s.Reader.Previews(), Curves: s.readNoted,
+		LastEvents: func(ctx context.Context, job string, fence uint64, n int) ([]api.Event, error) {
+			last, err := s.Events.LastOf(ctx, job, events.Source(fence), n)
+			return last, eventsError(err)
+		}}
+}
+
+type detectIn struct{ Body api.TaskRequest }
+
+func (s *Server) detectTask(ctx context.Context, in *detectIn) (*one[api.TaskAdvice], error) {
+	out, err := s.advisor(ctx).DetectTask(ctx, in.Body)
+	s.Wording.Reword(&out.Advice)
+	return &one[api.TaskAdvice]{out}, err
+}
+
+type suggestIn struct{ Body api.ConfigRequest }
+
+func (s *Server) suggestConfig(ctx context.Context, in *suggestIn) (*one[api.ConfigAdvice], error) {
+	out, err := s.advisor(ctx).SuggestConfig(ctx, in.Body)
+	s.Wording.Reword(&out.Advice)
+	return &one[api.ConfigAdvice]{out}, err
+}
+
+type explainIn struct{ Body api.MetricsRequest }
+
+func (s *Server) explainMetrics(ctx context.Context, in *explainIn) (*one[api.Advice], error) {
+	out, err := s.advisor(ctx).ExplainMetrics(ctx, in.Body)
+	s.Wording.Reword(&out)
+	return &one[api.Advice]{out}, err
+}
+
+type diagnoseIn struct{ Body api.ErrorsRequest }
+
+func (s *Server) diagnoseErrors(ctx context.Context, in *diagnoseIn) (*one[api.Advice], error) {
+	out, err := s.advisor(ctx).DiagnoseErrors(ctx, in.Body)
+	s.Wording.Reword(&out)
+	return &one[api.Advice]{out}, err
 }
 
 func (s *Server) streamAnswer(w http.ResponseWriter, r *http.Request) error {
-	var answer interface {
-		Follow(ctx context.Context, fn func(string) error) (bool, error)
-	}
-	model := ""
-	if s.Wording != nil {
-		if a := s.Wording.Answer(r.PathValue("id")); a != nil {
-			answer, model = a, a.Model
-		}
-	}
+	answer := s.Wording.Answer(r.PathValue("id"))
 	if answer == nil {
 		return problem.NotFound("there is no answer %q: ask for the advice again", r.PathValue("id"))
 	}
@@ -106,213 +103,7 @@ func (s *Server) streamAnswer(w http.ResponseWriter, r *http.Request) error {
 	}
 	ok, err := answer.Follow(ctx, func(sentence string) error { return send(api.AnswerPiece{Sentence: sentence}) })
 	if err == nil {
-		_ = send(api.AnswerPiece{Done: true, Refused: !ok, WordedBy: model})
+		_ = send(api.AnswerPiece{Done: true, Refused: !ok, WordedBy: answer.Model})
 	}
 	return nil // the client has the status already
-}
-
-type detectIn struct{ Body api.TaskRequest }
-
-func (s *Server) detectTask(ctx context.Context, in *detectIn) (*one[api.TaskAdvice], error) {
-	b := in.Body
-	var out api.TaskAdvice
-	var err error
-	switch {
-	case b.DatasetID != "" && s.Reader.Previews():
-		_, out, err = s.inspector(ctx).Preview(ctx, b.DatasetID, reader.Options{Samples: 20, Findings: 200, Advise: true, Compare: true})
-	case len(b.Samples) > 0:
-		var lines bytes.Buffer
-		for i, row := range b.Samples {
-			if json.Compact(&lines, row) != nil || !bytes.HasPrefix(bytes.TrimSpace(row), []byte("{")) {
-				return nil, problem.Field(fmt.Sprintf("samples[%d]", i), "is not a JSON object")
-			}
-			lines.WriteByte('\n')
-		}
-		out, err = s.inspector(ctx).Detect(ctx, "samples.jsonl", lines.Bytes())
-	case b.Text != "":
-		out, err = s.inspector(ctx).Detect(ctx, cmp.Or(b.Name, "data"), []byte(b.Text))
-	default:
-		return nil, problem.Field("samples", "is missing: send some rows, the beginning of a file as text, or a dataset_id")
-	}
-	if err != nil {
-		return nil, err
-	}
-	s.word(&out.Advice)
-	return &one[api.TaskAdvice]{out}, nil
-}
-
-type explainIn struct{ Body api.MetricsRequest }
-
-func (s *Server) explainMetrics(ctx context.Context, in *explainIn) (*one[api.Advice], error) {
-	run, before := assistant.Run{Loss: in.Body.Loss, EvalLoss: in.Body.EvalLoss, Finished: true}, (*assistant.Run)(nil)
-	if id := in.Body.JobID; id != "" {
-		job, err := s.detail(ctx, id)
-		if err != nil {
-			return nil, err
-		}
-		if run, err = s.runOf(ctx, job); err != nil {
-			return nil, err
-		}
-		if before, err = s.runBefore(ctx, job); err != nil {
-			return nil, err
-		}
-	} else if len(run.Loss)+len(run.EvalLoss) == 0 {
-		return nil, problem.Field("loss", "is missing: send the points of a curve, or a job_id")
-	}
-	return s.advise(assistant.Explain(run, before))
-}
-
-// advise returns findings with their text.
-func (s *Server) advise(findings []api.AdviceFinding) (*one[api.Advice], error) {
-	out := api.Advice{Text: assistant.Plain(findings), Findings: findings}
-	s.word(&out)
-	return &one[api.Advice]{out}, nil
-}
-
-// runOf returns the curves of a job's training. Steps that a retry has repeated count once.
-func (s *Server) runOf(ctx context.Context, job api.JobDetail) (assistant.Run, error) {
-	out := assistant.Run{JobID: job.ID, Finished: job.State.Terminal(), Settings: settingsOf(job), Task: taskOf(job)}
-	curves, notes, err := s.readNoted(ctx, job.ID, []string{"loss", "eval_loss"}, advicePoints)
-	if err != nil {
-		return out, err
-	}
-	for _, c := range curves {
-		list := map[string]*[]api.MetricPoint{"loss": &out.Loss, "eval_loss": &out.EvalLoss}[c.Name]
-		if len(c.Steps) == 0 {
-			continue
-		}
-		// A later attempt continues from a checkpoint: drop the steps that it repeats.
-		*list = slices.DeleteFunc(*list, func(p api.MetricPoint) bool { return p.Step >= c.Steps[0] })
-		for i, v := range c.Values {
-			*list = append(*list, api.MetricPoint{Step: c.Steps[i], Epoch: c.Epochs[i], Value: v, Event: c.Events[i]})
-		}
-	}
-	if e, ok := results.EvaluationOf(job.Stages); ok {
-		out.Result = e.Verdict
-	}
-	rows := 1.0
-	if d, ok := results.DataOf(job.Stages); ok && d.Rows > 0 {
-		rows = float64(d.Rows)
-	}
-	for _, e := range notes {
-		var f struct {
-			Step  int64   `json:"step"`
-			Rows  []int64 `json:"rows"`
-			Count float64 `json:"count"`
-		}
-		_ = json.Unmarshal(e.Fields, &f)
-		for _, st := range job.Stages { // the event of an error has its code and place before the message
-			if e.Level == api.LevelError && st.Fence == e.Fence && st.Error != nil && st.Error.Code == e.ErrorCode {
-				e.Message = st.Error.Message
-			}
-		}
-		out.Notes = append(out.Notes, assistant.Note{Code: e.ErrorCode, Message: e.Message, Event: e.Seq, Step: f.Step, Rows: f.Rows, Share: f.Count / rows})
-	}
-	return out, nil
-}
-
-// runBefore returns the last earlier training on the same data, or nil.
-func (s *Server) runBefore(ctx context.Context, job api.JobDetail) (*assistant.Run, error) {
-	jobs, err := s.jobsOn(ctx, job.DatasetID)
-	if err != nil {
-		return nil, err
-	}
-	for _, j := range jobs {
-		if !j.CreatedAt.Before(job.CreatedAt) || j.State != api.JobSucceeded {
-			continue
-		}
-		run, err := s.runOf(ctx, j)
-		if err != nil || len(run.EvalLoss) > 0 {
-			return &run, err
-		}
-	}
-	return nil, nil
-}
-
-// jobsOn returns the newest jobs on a dataset.
-func (s *Server) jobsOn(ctx context.Context, dataset string) ([]api.JobDetail, error) {
-	if dataset == "" {
-		return nil, nil
-	}
-	list, err := s.view(ctx).Jobs(state.JobFilter{DatasetID: dataset}, earlierJobs)
-	if err != nil {
-		return nil, err
-	}
-	var out []api.JobDetail
-	for _, j := range list {
-		detail, err := s.detail(ctx, j.ID)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, detail)
-	}
-	return out, nil
-}
-
-// settingsOf returns the settings of a job's training, with those that it chose itself.
-func settingsOf(job api.JobDetail) assistant.Settings {
-	var out assistant.Settings
-	if c, err := contract.ParseConfig(job.Config, false); err == nil {
-		t := c.WithDefaults().Training
-		out = assistant.Settings{OwnRate: c.Training.LearningRate != 0, BatchSize: t.BatchSize, GradientAccum: t.GradientAccum, MaxLength: c.Preprocessing.MaxLength, Epochs: t.Epochs, MaxSteps: t.MaxSteps, LearningRate: t.LearningRate}
-	}
-	chosen := results.SettingsOf(job.Stages)
-	for name, value := range map[string]*int{"training.batch_size": &out.BatchSize, "training.gradient_accumulation": &out.GradientAccum} {
-		if v, ok := chosen[name].(float64); ok {
-			*value = int(v)
-		}
-	}
-	if v, ok := chosen["training.learning_rate"].(float64); ok {
-		out.LearningRate = v
-	}
-	return out
-}
-
-func taskOf(job api.JobDetail) string {
-	for _, st := range job.Stages {
-		var out struct {
-			Dataset struct{ Task string }
-		}
-		if json.Unmarshal(st.Output, &out) == nil && out.Dataset.Task != "" {
-			return out.Dataset.Task
-		}
-	}
-	return ""
-}
-
-type diagnoseIn struct{ Body api.ErrorsRequest }
-
-func (s *Server) diagnoseErrors(ctx context.Context, in *diagnoseIn) (*one[api.Advice], error) {
-	if in.Body.JobID == "" && in.Body.Log == "" {
-		return nil, problem.Field("log", "is missing: send the lines of a log, or a job_id")
-	}
-	if in.Body.JobID == "" {
-		return s.advise(assistant.Diagnose(assistant.Lines(in.Body.Log), nil, assistant.Settings{}))
-	}
-	job, err := s.detail(ctx, in.Body.JobID)
-	if err != nil {
-		return nil, err
-	}
-	var findings []api.AdviceFinding
-	for _, st := range job.Stages {
-		if st.Error == nil || st.State.Done() {
-			continue
-		}
-		last, err := s.Events.LastOf(ctx, job.ID, events.Source(st.Fence), failedLines)
-		if err != nil {
-			return nil, eventsError(err)
-		}
-		var lines []assistant.Line
-		for _, e := range last {
-			if e.Type == api.EventLog {
-				var f struct {
-					Patch json.RawMessage `json:"config_patch"`
-				}
-				_ = json.Unmarshal(e.Fields, &f)
-				lines = append(lines, assistant.Line{Event: e.Seq, Code: e.ErrorCode, Text: e.Message, Patch: f.Patch})
-			}
-		}
-		findings = append(findings, assistant.Diagnose(lines, st.Error, settingsOf(job))...)
-	}
-	return s.advise(findings)
 }

@@ -1,56 +1,28 @@
 package rest_test
 
 import (
-	"encoding/json"
-	"strings"
 	"testing"
 
 	"github.com/tunemesh/tunemesh/api"
 )
 
-func TestSuggestedSettingsFollowTheData(t *testing.T) {
+// The rules are tested in controlplane/advice. This checks that each route reaches them.
+func TestTheAssistantAdvises(t *testing.T) {
 	c := planned(t, 8<<30).client(api.RoleUser)
-	for _, want := range []struct {
-		samples      int64
-		epochs, rank int
-	}{{160, 8, 16}, {5000, 4, 16}, {200_000, 2, 32}} {
-		a, err := c.SuggestConfig(t.Context(), api.ConfigRequest{TaskType: "classification", Data: &api.PlanData{Samples: want.samples, Tokens: 50 * want.samples}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if a.Epochs != want.epochs || a.Rank != want.rank || a.Model != "billion" || a.Precision != "f32" || a.BatchSize == 0 || a.Time == nil || a.Text == "" {
-			t.Errorf("%d samples: %+v", want.samples, a)
-		}
-		var patch struct {
-			Model    string
-			Training struct{ Epochs, Rank int }
-		}
-		if err := json.Unmarshal(a.ConfigPatch, &patch); err != nil || patch.Model != "billion" || patch.Training.Epochs != want.epochs || patch.Training.Rank != want.rank {
-			t.Errorf("%d samples: the patch is %s (%v)", want.samples, a.ConfigPatch, err)
-		}
+	config, err := c.SuggestConfig(t.Context(), api.ConfigRequest{Data: &api.PlanData{Samples: 160, Tokens: 8000}})
+	if err != nil || config.Model != "billion" || config.Epochs != 8 || config.Text == "" {
+		t.Errorf("%+v, %v", config, err)
 	}
-}
-
-func TestSuggestionsKeepWhatIsDecided(t *testing.T) {
-	c := planned(t, 8<<30).client(api.RoleUser)
-	a, err := c.SuggestConfig(t.Context(), api.ConfigRequest{Data: &api.PlanData{Samples: 100}, Config: json.RawMessage(`{"model":"billion","training":{"epochs":2}}`)})
-	if err != nil {
-		t.Fatal(err)
+	task, err := c.DetectTask(t.Context(), api.TaskRequest{Text: "question,answer\nWhy is it dark?,The lamp is off.\n"})
+	if err != nil || task.TaskType != "qa" {
+		t.Errorf("%+v, %v", task, err)
 	}
-	if a.Epochs != 2 || strings.Contains(string(a.ConfigPatch), "epochs") || a.Choices[0].Note != "the model that you have chosen" {
-		t.Errorf("%+v", a)
+	curve, err := c.ExplainMetrics(t.Context(), api.MetricsRequest{Loss: []api.MetricPoint{{Step: 1, Value: 2}}})
+	if err != nil || curve.Findings[0].Rule != "too_early" {
+		t.Errorf("%+v, %v", curve, err)
 	}
-	if _, err := c.SuggestConfig(t.Context(), api.ConfigRequest{Config: json.RawMessage(`{"model":"nothing"}`)}); err == nil || !strings.Contains(err.Error(), "not a base model of this mesh") {
-		t.Errorf("an unknown model: %v", err)
-	}
-}
-
-func TestSuggestionSaysIfNoModelFits(t *testing.T) {
-	a, err := planned(t, 1<<30).client(api.RoleUser).SuggestConfig(t.Context(), api.ConfigRequest{Data: &api.PlanData{Samples: 5000}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if a.Findings[0].Rule != "too_large" || strings.Contains(string(a.ConfigPatch), "model") {
-		t.Errorf("%+v", a)
+	cause, err := c.DiagnoseErrors(t.Context(), api.ErrorsRequest{Log: "CUDA out of memory"})
+	if err != nil || cause.Findings[0].Rule != "gpu_out_of_memory" {
+		t.Errorf("%+v, %v", cause, err)
 	}
 }

@@ -1,6 +1,7 @@
 package wording
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -41,7 +42,7 @@ const (
 )
 
 // Writer words findings, one request at a time. It keeps the answers, so that the same findings are
-// worded once.
+// worded once. A nil Writer words nothing.
 type Writer struct {
 	c      Config
 	client *ollama.Client
@@ -64,12 +65,7 @@ func New(c Config) (*Writer, error) {
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, fmt.Errorf("the address of Ollama is %q, want http://HOST:11434", c.URL)
 	}
-	if c.Model == "" {
-		c.Model = DefaultModel
-	}
-	if c.Timeout == 0 {
-		c.Timeout = defaultTimeout
-	}
+	c.Model, c.Timeout = cmp.Or(c.Model, DefaultModel), cmp.Or(c.Timeout, defaultTimeout)
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
@@ -87,10 +83,10 @@ func (w *Writer) Close() {
 // Word returns the answer for some findings, which may still be in the making, or nil if the model is
 // not to be asked now.
 func (w *Writer) Word(findings []api.AdviceFinding) *Answer {
-	facts := assistant.Facts(findings)
-	if facts == "" {
+	if w == nil || len(findings) == 0 {
 		return nil
 	}
+	facts := assistant.Facts(findings)
 	sum := sha256.Sum256([]byte(w.c.Model + "\x00" + facts))
 	id := hex.EncodeToString(sum[:12])
 	w.mu.Lock()
@@ -112,8 +108,24 @@ func (w *Writer) Word(findings []api.AdviceFinding) *Answer {
 	return a
 }
 
+// Reword replaces the text of some advice by the model's if that is ready, or else names the answer to follow.
+func (w *Writer) Reword(a *api.Advice) {
+	answer := w.Word(a.Findings)
+	if answer == nil {
+		return
+	}
+	if text, ok := answer.Text(); ok {
+		a.Text, a.WordedBy = text, answer.Model
+	} else if !answer.Ended() {
+		a.AnswerID = answer.ID
+	}
+}
+
 // Answer returns the answer with an id, or nil.
 func (w *Writer) Answer(id string) *Answer {
+	if w == nil {
+		return nil
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.answers[id]
@@ -171,7 +183,7 @@ func (w *Writer) finish(a *Answer, err error) {
 		w.c.Log.Info("refused the wording of a model", "model", w.c.Model, "reason", err)
 		return
 	}
-	w.c.Log.Info("no wording from Ollama", "url", w.c.URL, "model", w.c.Model, "err", err)
+	w.c.Log.Info("no wording from Ollama", "url", w.c.URL, "model", w.c.Model, "error", err)
 	delete(w.answers, a.ID)
 	if w.failures++; w.failures >= maxFailures {
 		w.failures, w.until = 0, time.Now().Add(rest)

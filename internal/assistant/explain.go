@@ -14,7 +14,6 @@ import (
 // Run is what is known of a training.
 type Run struct {
 	JobID          string
-	Task           string
 	Loss, EvalLoss []api.MetricPoint
 	Notes          []Note
 	Settings       Settings

@@ -12,7 +12,7 @@ import (
 
 // run returns a recorded training as the mesh would see it.
 func (f curveFile) run() assistant.Run {
-	r := assistant.Run{Task: f.Task, Finished: true}
+	r := assistant.Run{Finished: true}
 	for i, e := range f.Events {
 		p := api.MetricPoint{Event: uint64(i + 1)}
 		if e.Step != nil {

@@ -69,6 +69,7 @@ var mayImport = map[string][]string{
 	"cmd":                    {"api", "cli", "controlplane", "nodeagent/launcher", "trainer/builtin", "trainer/stage/preprocessing", "trainer/trial"},
 	"controlplane":           {"api", "internal/connlimit", "api/contract", "internal/mesh", "scheduler"},
 	"controlplane/accounts":  {"api", "controlplane/audit", "controlplane/auth", "controlplane/problem", "controlplane/quota", "controlplane/state", "internal/connlimit"},
+	"controlplane/advice":    {"api", "controlplane/planning", "controlplane/problem", "controlplane/reader", "controlplane/state", "internal/assistant", "internal/results", "trainer/plan"},
 	"controlplane/artifacts": {"api"},
 	"controlplane/attempts":  {"api", "controlplane/artifacts", "controlplane/auth", "controlplane/events", "controlplane/problem", "controlplane/state", "controlplane/uploads"},
 	"controlplane/auth":      {"controlplane/problem", "internal/connlimit", "api"},
