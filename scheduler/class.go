@@ -1,40 +1,35 @@
 package scheduler
 
-// class is the set of all requests with the same demand, and the machines that can take them.
+import "container/heap"
+
+// class is the set of all requests with the same demand, and the nodes that can take them.
 type class struct {
 	demand demand
-	// eligible lists the machines that could take the demand if nothing else ran there. suits
-	// says the same for each machine.
+	// eligible lists the nodes that could take the demand if nothing else ran there. suits
+	// says the same for each node.
 	eligible []int32
 	suits    []bool
-	// heap contains the machines that fit now, best first. Some entries may be stale.
-	heap []candidate
+	// heap contains the nodes that fit now, best first. Some entries may be stale.
+	heap candidates
 	// seen is how many entries of planner.changed the heap takes into account.
 	seen int
-	// exhausted is true once no machine fits. That is final, since capacity only shrinks during
+	// exhausted is true once no node fits. That is final, since capacity only shrinks during
 	// a plan.
 	exhausted bool
 	reason    string
 }
 
-// candidate is a machine's score at a certain version of the machine.
+// candidate is a node's score at a certain version of the node.
 type candidate struct {
 	score   score
-	machine int32
+	node    int32
 	version int
 }
 
-func (a candidate) less(b candidate) bool {
-	if a.score != b.score {
-		return a.score.less(b.score)
-	}
-	return a.machine < b.machine
-}
-
 func newClass(p *planner, d demand) *class {
-	c := &class{demand: d, suits: make([]bool, len(p.machines))}
-	for i := range p.machines {
-		if p.machines[i].suits(d) {
+	c := &class{demand: d, suits: make([]bool, len(p.nodes))}
+	for i := range p.nodes {
+		if p.nodes[i].suits(d) {
 			c.suits[i] = true
 			c.eligible = append(c.eligible, int32(i))
 		}
@@ -44,24 +39,44 @@ func newClass(p *planner, d demand) *class {
 }
 
 func (c *class) candidate(p *planner, i int32) candidate {
-	m := &p.machines[i]
-	return candidate{score: m.score(c.demand), machine: i, version: m.version}
+	n := &p.nodes[i]
+	return candidate{score: n.score(c.demand), node: i, version: n.version}
 }
 
 func (c *class) rebuild(p *planner) {
 	c.heap = c.heap[:0]
 	for _, i := range c.eligible {
-		if p.machines[i].fits(c.demand) {
+		if p.nodes[i].fits(c.demand) {
 			c.heap = append(c.heap, c.candidate(p, i))
 		}
 	}
-	for i := len(c.heap)/2 - 1; i >= 0; i-- {
-		c.down(i)
-	}
+	heap.Init(&c.heap)
 	c.seen = len(p.changed)
 }
 
-// best returns the machine where the demand leaves the least capacity unused.
+// candidates is a heap, with the best one first.
+type candidates []candidate
+
+func (h candidates) Len() int { return len(h) }
+
+func (h candidates) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
+
+func (h *candidates) Push(x any) { *h = append(*h, x.(candidate)) }
+
+func (h candidates) Less(i, j int) bool {
+	if h[i].score != h[j].score {
+		return h[i].score.less(h[j].score)
+	}
+	return h[i].node < h[j].node
+}
+
+// Pop returns nothing, because best has already read the candidate.
+func (h *candidates) Pop() any {
+	*h = (*h)[:len(*h)-1]
+	return nil
+}
+
+// best returns the node where the demand leaves the least capacity unused.
 func (c *class) best(p *planner) (int32, bool) {
 	if c.exhausted {
 		return 0, false
@@ -69,23 +84,23 @@ func (c *class) best(p *planner) (int32, bool) {
 	c.catchUp(p)
 	for len(c.heap) > 0 {
 		top := c.heap[0]
-		if p.machines[top.machine].version == top.version {
-			return top.machine, true
+		if p.nodes[top.node].version == top.version {
+			return top.node, true
 		}
-		c.pop()
+		heap.Pop(&c.heap)
 	}
 	c.exhausted = true
 	return 0, false
 }
 
-// catchUp adds new entries for the machines that have changed since the last call. The version
+// catchUp adds new entries for the nodes that have changed since the last call. The version
 // shows that their older entries are stale.
 func (c *class) catchUp(p *planner) {
 	if len(p.changed)-c.seen > len(c.eligible) {
 		c.rebuild(p)
 		return
 	}
-	// Stages are packed onto few machines, so the same machine often changes many times in a
+	// Stages are packed onto few nodes, so the same node often changes many times in a
 	// row. Only its latest state matters.
 	p.round++
 	for _, i := range p.changed[c.seen:] {
@@ -93,46 +108,10 @@ func (c *class) catchUp(p *planner) {
 			continue
 		}
 		p.looked[i] = p.round
-		if p.machines[i].fits(c.demand) {
+		if p.nodes[i].fits(c.demand) {
 			c.heap = append(c.heap, c.candidate(p, i))
-			c.up(len(c.heap) - 1)
+			heap.Fix(&c.heap, len(c.heap)-1) // like Push, without an allocation
 		}
 	}
 	c.seen = len(p.changed)
-}
-
-func (c *class) up(i int) {
-	h := c.heap
-	for i > 0 {
-		parent := (i - 1) / 2
-		if !h[i].less(h[parent]) {
-			return
-		}
-		h[i], h[parent] = h[parent], h[i]
-		i = parent
-	}
-}
-
-func (c *class) down(i int) {
-	h := c.heap
-	for {
-		least := i
-		for _, child := range [2]int{2*i + 1, 2*i + 2} {
-			if child < len(h) && h[child].less(h[least]) {
-				least = child
-			}
-		}
-		if least == i {
-			return
-		}
-		h[i], h[least] = h[least], h[i]
-		i = least
-	}
-}
-
-func (c *class) pop() {
-	last := len(c.heap) - 1
-	c.heap[0] = c.heap[last]
-	c.heap = c.heap[:last]
-	c.down(0)
 }

@@ -7,7 +7,7 @@
 // A stage reserves what it requires, and one core if it does not specify cores.
 //
 // A training run or evaluation on CPU is different. It reserves the node's only training slot. If
-// it does not specify cores, it reserves none and uses all that the machine has. A second one
+// it does not specify cores, it reserves none and uses all that the node has. A second one
 // on the same node would only slow both down, but light stages of other jobs can run next to
 // it. On GPUs, training runs and evaluations need no slot, because the GPUs are the limit.
 //
@@ -23,6 +23,11 @@
 //
 // A stage that fits nowhere does not block those after it. So no capacity stays idle that a
 // waiting stage could use, but a large stage can wait for a long time behind small ones.
+//
+// # Rules
+//
+// rules.go has everything that a node must offer a stage, and the texts that explain why a stage waits.
+// The state machine checks some of the rules again: see Verify.
 //
 // # Cost
 //

@@ -21,7 +21,8 @@ func (l limits) reason(r Request) string {
 	if !limited || !r.Starts || l.started[r.JobID] || limit.Running < limit.Allowed {
 		return ""
 	}
-	return fmt.Sprintf("waiting for another job to end: workspace %s runs %d of %d allowed; an admin of the mesh can raise the quota", r.Workspace, limit.Running, limit.Allowed)
+	return fmt.Sprintf("waiting for another job to end: workspace %s runs %d of %d allowed; an admin of the mesh can raise the quota",
+		r.Workspace, limit.Running, limit.Allowed)
 }
 
 // start records that a stage of a job is placed.

@@ -9,18 +9,18 @@ import (
 
 // planner holds the state of one plan.
 type planner struct {
-	machines []machine
-	classes  map[demand]*class
-	// changed lists the machines that got placements, in order.
+	nodes   []node
+	classes map[demand]*class
+	// changed lists the nodes that got placements, in order.
 	changed []int32
-	// looked[i] == round means that the current catchUp has already checked machine i.
+	// looked[i] == round means that the current catchUp has already checked node i.
 	looked []int
 	round  int
 }
 
 // Plan decides which requests to place now, and returns a reason for each that must wait.
 func Plan(v View, now time.Time) Decision {
-	p := &planner{classes: map[demand]*class{}, machines: machinesOf(v.Nodes), looked: make([]int, len(v.Nodes))}
+	p := &planner{classes: map[demand]*class{}, nodes: nodesOf(v.Nodes), looked: make([]int, len(v.Nodes))}
 	requests := slices.Clone(v.Requests)
 	slices.SortFunc(requests, func(a, b Request) int {
 		return cmp.Or(cmp.Compare(b.Priority, a.Priority), a.Since.Compare(b.Since),
@@ -51,11 +51,11 @@ func Plan(v View, now time.Time) Decision {
 			continue
 		}
 		limits.start(r)
-		m := &p.machines[i]
+		n := &p.nodes[i]
 		plan.Placements = append(plan.Placements, Placement{
-			JobID: r.JobID, Stage: r.Stage, NodeID: m.ID, Devices: m.place(c.demand), Slot: c.demand.slot,
+			JobID: r.JobID, Stage: r.Stage, NodeID: n.ID, Devices: n.place(c.demand), Slot: c.demand.slot,
 		})
-		p.changed = append(p.changed, int32(i))
+		p.changed = append(p.changed, i)
 	}
 	for i, c := range waiting {
 		if c != nil {
@@ -65,18 +65,18 @@ func Plan(v View, now time.Time) Decision {
 	return plan
 }
 
-// machinesOf sorts the nodes by ID, so that their order in the view does not matter.
-func machinesOf(nodes []Node) []machine {
-	order := make([]*Node, len(nodes))
-	for i := range nodes {
-		order[i] = &nodes[i]
+// nodesOf sorts the nodes by ID, so that their order in the view does not matter.
+func nodesOf(given []Node) []node {
+	order := make([]*Node, len(given))
+	for i := range given {
+		order[i] = &given[i]
 	}
 	slices.SortFunc(order, func(a, b *Node) int { return strings.Compare(a.ID, b.ID) })
-	machines := make([]machine, len(order))
-	for i, n := range order {
-		machines[i] = newMachine(n)
+	nodes := make([]node, len(order))
+	for i := range order {
+		nodes[i] = newNode(order[i])
 	}
-	return machines
+	return nodes
 }
 
 func (p *planner) class(d demand) *class {

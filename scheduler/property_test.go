@@ -195,6 +195,9 @@ func TestAPlanNeverGoesOverCapacityAndLeavesNothingIdle(t *testing.T) {
 			if !f.fits(*n, q) {
 				t.Fatalf("%+v does not fit on %+v", r, n)
 			}
+			if err := scheduler.Verify(*n, r, p); err != nil {
+				t.Fatalf("the state machine would refuse %+v: %v", p, err)
+			}
 			if p.Devices.CPUCores != q.cores || p.Devices.MemoryBytes != q.MemoryBytes || len(p.Devices.GPUs) != q.gpus || p.Devices.Engine != q.Engine {
 				t.Fatalf("%+v reserves %+v", r, p.Devices)
 			}

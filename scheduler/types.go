@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
@@ -20,7 +21,7 @@ type View struct {
 // Limit is how many jobs of a workspace run, and how many may run.
 type Limit struct{ Running, Allowed int }
 
-// Node is a machine with its reservations. IDs must be unique.
+// Node is a node with its reservations. IDs must be unique.
 type Node struct {
 	ID, Name string
 	Labels   map[string]string
@@ -35,6 +36,11 @@ type Node struct {
 	DiskFreeBytes int64
 }
 
+// NodeOf returns what the replicated state knows of a node. The leader adds Alive and DiskFreeBytes.
+func NodeOf(n *api.Node, used Used) Node {
+	return Node{ID: n.ID, Name: n.Name, Labels: n.Labels, Drain: n.Drain, Workspaces: n.Workspaces, Capability: n.Capability, Used: used}
+}
+
 // Used is what live attempts have reserved.
 type Used struct {
 	CPUCores    int
@@ -42,6 +48,30 @@ type Used struct {
 	GPUs        []int
 	Shared      []GPUPart
 	Slots       []string
+}
+
+// Add counts what an attempt has reserved.
+func (u *Used) Add(d api.Devices, slot string) {
+	u.CPUCores += d.CPUCores
+	u.MemoryBytes += d.MemoryBytes
+	if slot != "" {
+		u.Slots = append(u.Slots, slot)
+	}
+	for _, gpu := range d.GPUs {
+		switch i := u.partOf(gpu); {
+		case !d.SharedGPU:
+			u.GPUs = append(u.GPUs, gpu)
+		case i < 0:
+			u.Shared = append(u.Shared, GPUPart{gpu, d.GPUMemoryBytes})
+		default:
+			u.Shared[i].MemoryBytes += d.GPUMemoryBytes
+		}
+	}
+}
+
+// partOf returns the position of a GPU in Shared, or -1.
+func (u *Used) partOf(gpu int) int {
+	return slices.IndexFunc(u.Shared, func(p GPUPart) bool { return p.Index == gpu })
 }
 
 // GPUPart is what stages that share a GPU reserve of it.

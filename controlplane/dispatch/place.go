@@ -103,11 +103,7 @@ func (r *reserved) on(s state.View) {
 func (r *reserved) of(s state.View, node string, index uint64) scheduler.Used {
 	known, ok := r.nodes[node]
 	if !ok || known.index != index {
-		u := s.UsageOf(node)
-		known = reservedOn{index, scheduler.Used{CPUCores: u.CPUCores, MemoryBytes: u.MemoryBytes, GPUs: u.GPUs, Slots: u.Slots}}
-		for _, p := range u.Shared {
-			known.used.Shared = append(known.used.Shared, scheduler.GPUPart(p))
-		}
+		known = reservedOn{index, s.UsageOf(node)}
 		r.nodes[node] = known
 	}
 	return known.used
@@ -122,10 +118,9 @@ func (t *term) view(used *reserved) scheduler.View {
 	alive, disks := t.alive(now)
 	v.Nodes = make([]scheduler.Node, 0, len(used.nodes))
 	s.EachNode(func(n *api.Node, desired uint64) {
-		v.Nodes = append(v.Nodes, scheduler.Node{
-			ID: n.ID, Name: n.Name, Labels: n.Labels, Drain: n.Drain, Workspaces: n.Workspaces,
-			Alive: alive[n.ID], Capability: n.Capability, Used: used.of(s, n.ID, desired), DiskFreeBytes: disks[n.ID],
-		})
+		node := scheduler.NodeOf(n, used.of(s, n.ID, desired))
+		node.Alive, node.DiskFreeBytes = alive[n.ID], disks[n.ID]
+		v.Nodes = append(v.Nodes, node)
 	})
 	backoffs := map[stageKey]backoff{}
 	needDisk := false

@@ -2,10 +2,10 @@ package state
 
 import (
 	"iter"
-	"slices"
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/scheduler"
 )
 
 // Attempt returns the attempt with this fence.
@@ -63,76 +63,13 @@ func (v View) EachLive(f func(a *api.Attempt)) {
 	}
 }
 
-// Usage is what the live attempts on a node reserve.
-type Usage struct {
-	NodeID      string
-	CPUCores    int
-	MemoryBytes int64
-	GPUs        []int
-	Shared      []GPUPart
-	Slots       []string
-	Attempts    int
-}
-
-// GPUPart is what stages that share a GPU reserve of it.
-type GPUPart struct {
-	Index       int
-	MemoryBytes int64
-}
-
-// Usages returns what live attempts reserve, by node id. Nodes without live attempts are left out.
-func (v View) Usages() []Usage {
-	var out []Usage
-	for a := range liveAttempts.each(v) {
-		if len(out) == 0 || out[len(out)-1].NodeID != a.NodeID {
-			out = append(out, Usage{NodeID: a.NodeID})
-		}
-		out[len(out)-1].add(a)
-	}
-	return out
-}
-
 // UsageOf returns what the live attempts on a node reserve.
-func (v View) UsageOf(nodeID string) Usage {
-	u := Usage{NodeID: nodeID}
+func (v View) UsageOf(nodeID string) scheduler.Used {
+	var u scheduler.Used
 	for a := range liveAttempts.each(v, nodeID) {
-		u.add(a)
+		u.Add(a.Devices, a.Slot)
 	}
 	return u
-}
-
-func (u *Usage) add(a *attemptRow) {
-	u.CPUCores += a.Devices.CPUCores
-	u.MemoryBytes += a.Devices.MemoryBytes
-	if a.Devices.SharedGPU {
-		u.share(a.Devices)
-	} else {
-		u.GPUs = append(u.GPUs, a.Devices.GPUs...)
-	}
-	if a.Slot != "" {
-		u.Slots = append(u.Slots, a.Slot)
-	}
-	u.Attempts++
-}
-
-func (u *Usage) share(d api.Devices) {
-	for _, g := range d.GPUs {
-		i := slices.IndexFunc(u.Shared, func(p GPUPart) bool { return p.Index == g })
-		if i < 0 {
-			i, u.Shared = len(u.Shared), append(u.Shared, GPUPart{Index: g})
-		}
-		u.Shared[i].MemoryBytes += d.GPUMemoryBytes
-	}
-}
-
-// sharedBytes returns how much of a GPU is reserved by stages that share it.
-func (u *Usage) sharedBytes(gpu int) int64 {
-	for _, p := range u.Shared {
-		if p.Index == gpu {
-			return p.MemoryBytes
-		}
-	}
-	return 0
 }
 
 // live returns the attempt with this fence, or nil if it has ended.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/state"
+	"github.com/tunemesh/tunemesh/scheduler"
 )
 
 // A reader that follows the changes gets the same result as one that reads everything each time.
@@ -22,7 +23,7 @@ func TestFollowingChangesMissesNothing(t *testing.T) {
 		backlogs := map[string]state.Backlog{}
 		type reserved struct {
 			index uint64
-			usage state.Usage
+			usage scheduler.Used
 		}
 		nodes := map[string]reserved{}
 		var since, restores uint64
@@ -80,10 +81,6 @@ func TestFollowingChangesMissesNothing(t *testing.T) {
 				t.Fatalf("following the changes gave the backlogs %+v, want %+v", backlogs, all)
 			}
 
-			usages := map[string]state.Usage{}
-			for _, u := range v.Usages() {
-				usages[u.NodeID] = u
-			}
 			desired, each := map[string]uint64{}, []string{}
 			v.EachNode(func(n *api.Node, index uint64) {
 				desired[n.ID], each = index, append(each, n.ID)
@@ -98,8 +95,8 @@ func TestFollowingChangesMissesNothing(t *testing.T) {
 				if at := desired[n.ID]; nodes[n.ID].index != at || at == 0 {
 					nodes[n.ID] = reserved{at, v.UsageOf(n.ID)}
 				}
-				want, got := usages[n.ID], nodes[n.ID].usage
-				if want.CPUCores != got.CPUCores || want.MemoryBytes != got.MemoryBytes || want.Attempts != got.Attempts ||
+				want, got := v.UsageOf(n.ID), nodes[n.ID].usage
+				if want.CPUCores != got.CPUCores || want.MemoryBytes != got.MemoryBytes ||
 					!slices.Equal(want.GPUs, got.GPUs) || !slices.Equal(want.Slots, got.Slots) {
 					t.Fatalf("node %s has %+v reserved, but following the changes gave %+v", n.ID, want, got)
 				}

@@ -16,8 +16,10 @@ type ArchiveEvents struct {
 
 func init() { register[ArchiveEvents](protocol{version: 1, since: 1}) }
 
-func (ArchiveEvents) Kind() string      { return "archive_events" }
-func (ArchiveEvents) object() string    { return "" }
+func (ArchiveEvents) Kind() string { return "archive_events" }
+
+func (ArchiveEvents) object() string { return "" }
+
 func (ArchiveEvents) within(View) error { return nil }
 
 func (c ArchiveEvents) apply(m *mutation) (Result, error) {
@@ -62,8 +64,10 @@ type TrimTransitions struct {
 
 func init() { register[TrimTransitions](protocol{version: 1, since: 1}) }
 
-func (TrimTransitions) Kind() string      { return "trim_transitions" }
-func (TrimTransitions) object() string    { return "" }
+func (TrimTransitions) Kind() string { return "trim_transitions" }
+
+func (TrimTransitions) object() string { return "" }
+
 func (TrimTransitions) within(View) error { return nil }
 
 func (c TrimTransitions) apply(m *mutation) (Result, error) {

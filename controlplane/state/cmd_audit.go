@@ -13,8 +13,10 @@ type RecordAudit struct {
 
 func init() { register[RecordAudit](protocol{version: 1, since: 1}) }
 
-func (RecordAudit) Kind() string      { return "record_audit" }
-func (RecordAudit) object() string    { return "" }
+func (RecordAudit) Kind() string { return "record_audit" }
+
+func (RecordAudit) object() string { return "" }
+
 func (RecordAudit) within(View) error { return nil }
 
 func (RecordAudit) audit(*api.AuditEvent) bool { return false }
@@ -45,8 +47,10 @@ type AuditPart struct {
 
 func init() { register[ArchiveAudit](protocol{version: 1, since: 1}) }
 
-func (ArchiveAudit) Kind() string      { return "archive_audit" }
-func (ArchiveAudit) object() string    { return "" }
+func (ArchiveAudit) Kind() string { return "archive_audit" }
+
+func (ArchiveAudit) object() string { return "" }
+
 func (ArchiveAudit) within(View) error { return nil }
 
 func (ArchiveAudit) audit(*api.AuditEvent) bool { return false }

@@ -9,8 +9,10 @@ type SetBackupSchedule struct {
 
 func init() { register[SetBackupSchedule](protocol{version: 1, since: 1}) }
 
-func (SetBackupSchedule) Kind() string      { return "set_backup_schedule" }
-func (SetBackupSchedule) object() string    { return "cluster/backups" }
+func (SetBackupSchedule) Kind() string { return "set_backup_schedule" }
+
+func (SetBackupSchedule) object() string { return "cluster/backups" }
+
 func (SetBackupSchedule) within(View) error { return nil }
 
 func (c SetBackupSchedule) apply(m *mutation) (Result, error) {
@@ -30,8 +32,10 @@ type RecordBackup struct {
 
 func init() { register[RecordBackup](protocol{version: 1, since: 1}) }
 
-func (RecordBackup) Kind() string      { return "record_backup" }
-func (c RecordBackup) object() string  { return "backup/" + c.Backup.Name }
+func (RecordBackup) Kind() string { return "record_backup" }
+
+func (c RecordBackup) object() string { return "backup/" + c.Backup.Name }
+
 func (RecordBackup) within(View) error { return nil }
 
 func (c RecordBackup) apply(m *mutation) (Result, error) {

@@ -18,8 +18,10 @@ type CancelJob struct {
 
 func init() { register[CancelJob](protocol{version: 1, since: 1}) }
 
-func (CancelJob) Kind() string          { return "cancel_job" }
-func (c CancelJob) object() string      { return "job/" + c.JobID }
+func (CancelJob) Kind() string { return "cancel_job" }
+
+func (c CancelJob) object() string { return "job/" + c.JobID }
+
 func (c CancelJob) within(v View) error { return v.has(api.DeletionJob, c.JobID) }
 
 func (c CancelJob) apply(m *mutation) (Result, error) {

@@ -26,8 +26,10 @@ const gossipKeySize = 32
 
 func init() { register[ChangeGossipKey](protocol{version: 1, since: 1}) }
 
-func (ChangeGossipKey) Kind() string      { return "change_gossip_key" }
-func (ChangeGossipKey) object() string    { return "cluster/gossip-key" }
+func (ChangeGossipKey) Kind() string { return "change_gossip_key" }
+
+func (ChangeGossipKey) object() string { return "cluster/gossip-key" }
+
 func (ChangeGossipKey) within(View) error { return nil }
 
 func (c ChangeGossipKey) apply(m *mutation) (Result, error) {

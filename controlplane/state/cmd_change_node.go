@@ -16,8 +16,10 @@ type SetDrain struct {
 
 func init() { register[SetDrain](protocol{version: 1, since: 1}) }
 
-func (SetDrain) Kind() string      { return "set_drain" }
-func (c SetDrain) object() string  { return "node/" + c.NodeID }
+func (SetDrain) Kind() string { return "set_drain" }
+
+func (c SetDrain) object() string { return "node/" + c.NodeID }
+
 func (SetDrain) within(View) error { return nil }
 
 func (c SetDrain) apply(m *mutation) (Result, error) {
@@ -46,8 +48,10 @@ type ApproveNode struct {
 
 func init() { register[ApproveNode](protocol{version: 1, since: 1}) }
 
-func (ApproveNode) Kind() string      { return "approve_node" }
-func (c ApproveNode) object() string  { return "node/" + c.NodeID }
+func (ApproveNode) Kind() string { return "approve_node" }
+
+func (c ApproveNode) object() string { return "node/" + c.NodeID }
+
 func (ApproveNode) within(View) error { return nil }
 
 func (c ApproveNode) apply(m *mutation) (Result, error) {
@@ -74,8 +78,10 @@ type SetNodeWorkspaces struct {
 
 func init() { register[SetNodeWorkspaces](protocol{version: 1, since: 1}) }
 
-func (SetNodeWorkspaces) Kind() string      { return "set_node_workspaces" }
-func (c SetNodeWorkspaces) object() string  { return "node/" + c.NodeID }
+func (SetNodeWorkspaces) Kind() string { return "set_node_workspaces" }
+
+func (c SetNodeWorkspaces) object() string { return "node/" + c.NodeID }
+
 func (SetNodeWorkspaces) within(View) error { return nil }
 
 func (c SetNodeWorkspaces) apply(m *mutation) (Result, error) {

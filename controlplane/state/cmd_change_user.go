@@ -33,8 +33,10 @@ type ChangeUser struct {
 
 func init() { register[ChangeUser](protocol{version: 1, since: 1}) }
 
-func (ChangeUser) Kind() string      { return "change_user" }
-func (c ChangeUser) object() string  { return "user/" + c.ID }
+func (ChangeUser) Kind() string { return "change_user" }
+
+func (c ChangeUser) object() string { return "user/" + c.ID }
+
 func (ChangeUser) within(View) error { return nil }
 
 func (c ChangeUser) apply(m *mutation) (Result, error) {

@@ -13,8 +13,10 @@ type CreateDataset struct {
 
 func init() { register[CreateDataset](protocol{version: 1, since: 1}) }
 
-func (CreateDataset) Kind() string          { return "create_dataset" }
-func (c CreateDataset) object() string      { return "dataset/" + c.Dataset.ID }
+func (CreateDataset) Kind() string { return "create_dataset" }
+
+func (c CreateDataset) object() string { return "dataset/" + c.Dataset.ID }
+
 func (c CreateDataset) within(v View) error { return v.hasWorkspace(HomeOf(c.Dataset.Workspace)) }
 
 func (c CreateDataset) apply(m *mutation) (Result, error) {

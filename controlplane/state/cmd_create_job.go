@@ -25,8 +25,10 @@ type CreateJob struct {
 
 func init() { register[CreateJob](protocol{version: 1, since: 1}) }
 
-func (CreateJob) Kind() string          { return "create_job" }
-func (c CreateJob) object() string      { return "job/" + c.Spec.ID }
+func (CreateJob) Kind() string { return "create_job" }
+
+func (c CreateJob) object() string { return "job/" + c.Spec.ID }
+
 func (c CreateJob) within(v View) error { return v.hasWorkspace(HomeOf(c.Spec.Workspace)) }
 
 func (c CreateJob) apply(m *mutation) (Result, error) {

@@ -19,8 +19,10 @@ type CreateModel struct {
 
 func init() { register[CreateModel](protocol{version: 1, since: 1}) }
 
-func (CreateModel) Kind() string          { return "create_model" }
-func (c CreateModel) object() string      { return "model/" + c.Model.Name }
+func (CreateModel) Kind() string { return "create_model" }
+
+func (c CreateModel) object() string { return "model/" + c.Model.Name }
+
 func (c CreateModel) within(v View) error { return v.hasWorkspace(c.Model.Workspace) }
 
 func (c CreateModel) apply(m *mutation) (Result, error) {

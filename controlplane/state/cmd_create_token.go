@@ -14,8 +14,10 @@ type CreateToken struct {
 
 func init() { register[CreateToken](protocol{version: 1, since: 1}) }
 
-func (CreateToken) Kind() string      { return "create_token" }
-func (c CreateToken) object() string  { return "token/" + c.Token.ID }
+func (CreateToken) Kind() string { return "create_token" }
+
+func (c CreateToken) object() string { return "token/" + c.Token.ID }
+
 func (CreateToken) within(View) error { return nil }
 
 func (c CreateToken) apply(m *mutation) (Result, error) {

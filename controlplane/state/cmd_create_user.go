@@ -18,8 +18,10 @@ type CreateUser struct {
 
 func init() { register[CreateUser](protocol{version: 1, since: 1}) }
 
-func (CreateUser) Kind() string      { return "create_user" }
-func (c CreateUser) object() string  { return "user/" + c.User.ID }
+func (CreateUser) Kind() string { return "create_user" }
+
+func (c CreateUser) object() string { return "user/" + c.User.ID }
+
 func (CreateUser) within(View) error { return nil }
 
 func (c CreateUser) apply(m *mutation) (Result, error) {

@@ -19,8 +19,10 @@ type DeleteCheckpoints struct {
 
 func init() { register[DeleteCheckpoints](protocol{version: 1, since: 1}) }
 
-func (DeleteCheckpoints) Kind() string          { return "delete_checkpoints" }
-func (c DeleteCheckpoints) object() string      { return "job/" + c.JobID }
+func (DeleteCheckpoints) Kind() string { return "delete_checkpoints" }
+
+func (c DeleteCheckpoints) object() string { return "job/" + c.JobID }
+
 func (c DeleteCheckpoints) within(v View) error { return v.has(api.DeletionJob, c.JobID) }
 
 func (c DeleteCheckpoints) apply(m *mutation) (Result, error) {

@@ -16,8 +16,10 @@ type DeleteDataset struct {
 
 func init() { register[DeleteDataset](protocol{version: 1, since: 1}) }
 
-func (DeleteDataset) Kind() string          { return "delete_dataset" }
-func (c DeleteDataset) object() string      { return "dataset/" + c.ID }
+func (DeleteDataset) Kind() string { return "delete_dataset" }
+
+func (c DeleteDataset) object() string { return "dataset/" + c.ID }
+
 func (c DeleteDataset) within(v View) error { return c.withinAll(v, api.DeletionDataset, c.ID) }
 
 func (c DeleteDataset) apply(m *mutation) (Result, error) {

@@ -16,8 +16,10 @@ type DeleteJob struct {
 
 func init() { register[DeleteJob](protocol{version: 1, since: 1}) }
 
-func (DeleteJob) Kind() string          { return "delete_job" }
-func (c DeleteJob) object() string      { return "job/" + c.JobID }
+func (DeleteJob) Kind() string { return "delete_job" }
+
+func (c DeleteJob) object() string { return "job/" + c.JobID }
+
 func (c DeleteJob) within(v View) error { return c.withinAll(v, api.DeletionJob, c.JobID) }
 
 func (c DeleteJob) apply(m *mutation) (Result, error) {

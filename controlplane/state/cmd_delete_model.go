@@ -16,8 +16,10 @@ type DeleteModel struct {
 
 func init() { register[DeleteModel](protocol{version: 1, since: 1}) }
 
-func (DeleteModel) Kind() string          { return "delete_model" }
-func (c DeleteModel) object() string      { return "model/" + c.Name }
+func (DeleteModel) Kind() string { return "delete_model" }
+
+func (c DeleteModel) object() string { return "model/" + c.Name }
+
 func (c DeleteModel) within(v View) error { return c.withinAll(v, api.DeletionModel, c.Name) }
 
 func (c DeleteModel) apply(m *mutation) (Result, error) {

@@ -9,8 +9,10 @@ type DeleteUser struct {
 
 func init() { register[DeleteUser](protocol{version: 1, since: 1}) }
 
-func (DeleteUser) Kind() string      { return "delete_user" }
-func (c DeleteUser) object() string  { return "user/" + c.ID }
+func (DeleteUser) Kind() string { return "delete_user" }
+
+func (c DeleteUser) object() string { return "user/" + c.ID }
+
 func (DeleteUser) within(View) error { return nil }
 
 func (c DeleteUser) apply(m *mutation) (Result, error) {

@@ -15,8 +15,10 @@ type DeleteWorkspace struct {
 
 func init() { register[DeleteWorkspace](protocol{version: 1, since: 1}) }
 
-func (DeleteWorkspace) Kind() string          { return "delete_workspace" }
-func (c DeleteWorkspace) object() string      { return "workspace/" + c.Name }
+func (DeleteWorkspace) Kind() string { return "delete_workspace" }
+
+func (c DeleteWorkspace) object() string { return "workspace/" + c.Name }
+
 func (c DeleteWorkspace) within(v View) error { return v.hasWorkspace(c.Name) }
 
 func (c DeleteWorkspace) apply(m *mutation) (Result, error) {

@@ -23,8 +23,10 @@ type Label struct {
 
 func init() { register[Describe](protocol{version: 1, since: 1}) }
 
-func (Describe) Kind() string          { return "describe" }
-func (c Describe) object() string      { return string(c.Of) + "/" + c.ID }
+func (Describe) Kind() string { return "describe" }
+
+func (c Describe) object() string { return string(c.Of) + "/" + c.ID }
+
 func (c Describe) within(v View) error { return v.has(c.Of, c.ID) }
 
 func (c Describe) apply(m *mutation) (Result, error) {

@@ -22,8 +22,10 @@ type EnrolNode struct {
 
 func init() { register[EnrolNode](protocol{version: 1, since: 1}) }
 
-func (EnrolNode) Kind() string      { return "enrol_node" }
-func (c EnrolNode) object() string  { return "node/" + c.NodeID }
+func (EnrolNode) Kind() string { return "enrol_node" }
+
+func (c EnrolNode) object() string { return "node/" + c.NodeID }
+
 func (EnrolNode) within(View) error { return nil }
 
 // audit names the join token, because the caller has no other. A known node that only renews its

@@ -11,8 +11,10 @@ type FinishDeletion struct {
 
 func init() { register[FinishDeletion](protocol{version: 1, since: 1}) }
 
-func (FinishDeletion) Kind() string      { return "finish_deletion" }
-func (FinishDeletion) object() string    { return "" }
+func (FinishDeletion) Kind() string { return "finish_deletion" }
+
+func (FinishDeletion) object() string { return "" }
+
 func (FinishDeletion) within(View) error { return nil }
 
 func (c FinishDeletion) apply(m *mutation) (Result, error) {
@@ -37,8 +39,10 @@ type ForgetDeletions struct {
 
 func init() { register[ForgetDeletions](protocol{version: 1, since: 1}) }
 
-func (ForgetDeletions) Kind() string      { return "forget_deletions" }
-func (ForgetDeletions) object() string    { return "" }
+func (ForgetDeletions) Kind() string { return "forget_deletions" }
+
+func (ForgetDeletions) object() string { return "" }
+
 func (ForgetDeletions) within(View) error { return nil }
 
 func (c ForgetDeletions) apply(m *mutation) (Result, error) {

@@ -15,8 +15,10 @@ type MarkUnknown struct {
 
 func init() { register[MarkUnknown](protocol{version: 1, since: 1}) }
 
-func (MarkUnknown) Kind() string      { return "mark_unknown" }
-func (MarkUnknown) object() string    { return "" }
+func (MarkUnknown) Kind() string { return "mark_unknown" }
+
+func (MarkUnknown) object() string { return "" }
+
 func (MarkUnknown) within(View) error { return nil }
 
 func (c MarkUnknown) apply(m *mutation) (Result, error) {
@@ -41,8 +43,10 @@ type Reconnected struct {
 
 func init() { register[Reconnected](protocol{version: 1, since: 1}) }
 
-func (Reconnected) Kind() string      { return "reconnected" }
-func (Reconnected) object() string    { return "" }
+func (Reconnected) Kind() string { return "reconnected" }
+
+func (Reconnected) object() string { return "" }
+
 func (Reconnected) within(View) error { return nil }
 
 func (c Reconnected) apply(m *mutation) (Result, error) {
@@ -77,8 +81,10 @@ type Loss struct {
 
 func init() { register[MarkLost](protocol{version: 1, since: 1}) }
 
-func (MarkLost) Kind() string      { return "mark_lost" }
-func (MarkLost) object() string    { return "" }
+func (MarkLost) Kind() string { return "mark_lost" }
+
+func (MarkLost) object() string { return "" }
+
 func (MarkLost) within(View) error { return nil }
 
 func (c MarkLost) apply(m *mutation) (Result, error) {

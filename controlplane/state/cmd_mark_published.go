@@ -22,8 +22,10 @@ type StageRef struct {
 
 func init() { register[MarkPublished](protocol{version: 1, since: 1}) }
 
-func (MarkPublished) Kind() string      { return "mark_published" }
-func (MarkPublished) object() string    { return "" }
+func (MarkPublished) Kind() string { return "mark_published" }
+
+func (MarkPublished) object() string { return "" }
+
 func (MarkPublished) within(View) error { return nil }
 
 func (c MarkPublished) apply(m *mutation) (Result, error) {

@@ -24,8 +24,10 @@ type OpenSession struct {
 
 func init() { register[OpenSession](protocol{version: 1, since: 1}) }
 
-func (OpenSession) Kind() string      { return "open_session" }
-func (c OpenSession) object() string  { return "session/" + c.Session.ID }
+func (OpenSession) Kind() string { return "open_session" }
+
+func (c OpenSession) object() string { return "session/" + c.Session.ID }
+
 func (OpenSession) within(View) error { return nil }
 
 // audit leaves the name as it is: that of the session is only what the program calls itself.

@@ -2,10 +2,10 @@ package state
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/scheduler"
 )
 
 const (
@@ -48,8 +48,10 @@ type Placed struct {
 
 func init() { register[PlaceAttempts](protocol{version: 1, since: 1}) }
 
-func (PlaceAttempts) Kind() string      { return "place_attempts" }
-func (PlaceAttempts) object() string    { return "" }
+func (PlaceAttempts) Kind() string { return "place_attempts" }
+
+func (PlaceAttempts) object() string { return "" }
+
 func (PlaceAttempts) within(View) error { return nil }
 
 func (c PlaceAttempts) apply(m *mutation) (Result, error) {
@@ -103,48 +105,25 @@ func (m *mutation) place(c Placement, fence uint64) (number int, err error) {
 }
 
 // fits checks a placement against the current state, since the plan was based on an earlier one.
+// scheduler.Verify says which rules may be checked here, and why.
 func (m *mutation) fits(c Placement, s *stageRow) error {
-	n := tableNodes.get(m, c.NodeID)
-	if n == nil {
-		return notFound("there is no node %q", c.NodeID)
-	}
-	if n.Approval != "" {
-		return conflict("node %q is %s: an administrator must approve it first", n.ID, n.Approval)
-	}
-	if j := tableJobs.get(m, c.JobID); j != nil && !mayRun(n, HomeOf(j.Workspace)) {
-		return conflict("node %s runs only jobs of other workspaces", c.NodeID)
-	}
-	if n.Drain {
-		return conflict("node %s is drained and accepts no new attempts", c.NodeID)
-	}
-	if e := s.Requires.Engine; e != "" && !n.Capability.HasEngine(e) {
-		return conflict("node %s does not have the engine %s", c.NodeID, e)
-	}
-	used := Usage{NodeID: c.NodeID}
-	for _, a := range liveAttempts.all(m, c.NodeID) {
-		used.add(a)
-	}
-	d := c.Devices
+	n, err := tableNodes.find(m, c.NodeID)
 	switch {
-	case d.CPUCores < 0 || d.MemoryBytes < 0:
+	case err != nil:
+		return err
+	case n.Approval != "": // the scheduler takes such a node for disconnected, because it gets no lease
+		return conflict("node %q is %s: an administrator must approve it first", n.ID, n.Approval)
+	case c.Devices.CPUCores < 0 || c.Devices.MemoryBytes < 0:
 		return invalid("devices", "must not be negative")
-	case d.CPUCores > n.Capability.CPU.Cores-used.CPUCores:
-		return conflict("node %s has %d of %d cores free, want %d", c.NodeID, n.Capability.CPU.Cores-used.CPUCores, n.Capability.CPU.Cores, d.CPUCores)
-	case d.MemoryBytes > n.Capability.MemoryBytes-used.MemoryBytes:
-		return conflict("node %s has %d bytes of memory free, want %d", c.NodeID, n.Capability.MemoryBytes-used.MemoryBytes, d.MemoryBytes)
-	case c.Slot != "" && slices.Contains(used.Slots, c.Slot):
-		return conflict("the %s slot of node %s is in use", c.Slot, c.NodeID)
 	}
-	for i, g := range d.GPUs {
-		at := slices.IndexFunc(n.Capability.GPUs, func(x api.GPU) bool { return x.Index == g })
-		shared := used.sharedBytes(g)
-		fits := shared == 0
-		if d.SharedGPU && at >= 0 {
-			fits = d.GPUMemoryBytes > 0 && shared+d.GPUMemoryBytes <= n.Capability.GPUs[at].MemoryBytes
-		}
-		if at < 0 || !fits || slices.Contains(used.GPUs, g) || slices.Contains(d.GPUs[:i], g) {
-			return conflict("GPU %d of node %s is not free", g, c.NodeID)
-		}
+	j, err := m.job(c.JobID)
+	if err != nil {
+		return err
+	}
+	stage := scheduler.Request{Workspace: HomeOf(j.Workspace), Requires: s.Requires}
+	err = scheduler.Verify(scheduler.NodeOf(&n, m.view().UsageOf(n.ID)), stage, scheduler.Placement{Devices: c.Devices, Slot: c.Slot})
+	if err != nil {
+		return conflict("%v", err)
 	}
 	return nil
 }

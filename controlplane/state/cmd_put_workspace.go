@@ -16,8 +16,10 @@ type PutWorkspace struct {
 
 func init() { register[PutWorkspace](protocol{version: 1, since: 1}) }
 
-func (PutWorkspace) Kind() string          { return "put_workspace" }
-func (c PutWorkspace) object() string      { return "workspace/" + c.Name }
+func (PutWorkspace) Kind() string { return "put_workspace" }
+
+func (c PutWorkspace) object() string { return "workspace/" + c.Name }
+
 func (c PutWorkspace) within(v View) error { return v.hasWorkspace(c.Name) }
 
 func (c PutWorkspace) apply(m *mutation) (Result, error) {

@@ -20,8 +20,10 @@ type RecordCheckpoint struct {
 
 func init() { register[RecordCheckpoint](protocol{version: 1, since: 1}) }
 
-func (RecordCheckpoint) Kind() string      { return "record_checkpoint" }
-func (RecordCheckpoint) object() string    { return "" }
+func (RecordCheckpoint) Kind() string { return "record_checkpoint" }
+
+func (RecordCheckpoint) object() string { return "" }
+
 func (RecordCheckpoint) within(View) error { return nil }
 
 func (c RecordCheckpoint) apply(m *mutation) (Result, error) {

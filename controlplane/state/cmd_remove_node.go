@@ -12,8 +12,10 @@ type RemoveNode struct {
 
 func init() { register[RemoveNode](protocol{version: 1, since: 1}) }
 
-func (RemoveNode) Kind() string      { return "remove_node" }
-func (c RemoveNode) object() string  { return "node/" + c.NodeID }
+func (RemoveNode) Kind() string { return "remove_node" }
+
+func (c RemoveNode) object() string { return "node/" + c.NodeID }
+
 func (RemoveNode) within(View) error { return nil }
 
 func (c RemoveNode) apply(m *mutation) (Result, error) {

@@ -31,8 +31,10 @@ type Report struct {
 
 func init() { register[ReportAttempts](protocol{version: 1, since: 1}) }
 
-func (ReportAttempts) Kind() string      { return "report_attempts" }
-func (ReportAttempts) object() string    { return "" }
+func (ReportAttempts) Kind() string { return "report_attempts" }
+
+func (ReportAttempts) object() string { return "" }
+
 func (ReportAttempts) within(View) error { return nil }
 
 func (c ReportAttempts) apply(m *mutation) (Result, error) {

@@ -17,8 +17,10 @@ type ResumeJob struct {
 
 func init() { register[ResumeJob](protocol{version: 1, since: 1}) }
 
-func (ResumeJob) Kind() string          { return "resume_job" }
-func (c ResumeJob) object() string      { return "job/" + c.JobID }
+func (ResumeJob) Kind() string { return "resume_job" }
+
+func (c ResumeJob) object() string { return "job/" + c.JobID }
+
 func (c ResumeJob) within(v View) error { return v.has(api.DeletionJob, c.JobID) }
 
 func (c ResumeJob) apply(m *mutation) (Result, error) {

@@ -19,8 +19,10 @@ type RevokeToken struct {
 
 func init() { register[RevokeToken](protocol{version: 1, since: 1}) }
 
-func (RevokeToken) Kind() string      { return "revoke_token" }
-func (c RevokeToken) object() string  { return "token/" + c.ID }
+func (RevokeToken) Kind() string { return "revoke_token" }
+
+func (c RevokeToken) object() string { return "token/" + c.ID }
+
 func (RevokeToken) within(View) error { return nil }
 
 func (c RevokeToken) apply(m *mutation) (Result, error) {

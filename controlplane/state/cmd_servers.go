@@ -7,8 +7,10 @@ type UpsertServer struct {
 
 func init() { register[UpsertServer](protocol{version: 1, since: 1}) }
 
-func (UpsertServer) Kind() string      { return "upsert_server" }
-func (UpsertServer) object() string    { return "" }
+func (UpsertServer) Kind() string { return "upsert_server" }
+
+func (UpsertServer) object() string { return "" }
+
 func (UpsertServer) within(View) error { return nil }
 
 func (c UpsertServer) apply(m *mutation) (Result, error) {
@@ -34,8 +36,10 @@ type RemoveServer struct {
 
 func init() { register[RemoveServer](protocol{version: 1, since: 1}) }
 
-func (RemoveServer) Kind() string      { return "remove_server" }
-func (RemoveServer) object() string    { return "" }
+func (RemoveServer) Kind() string { return "remove_server" }
+
+func (RemoveServer) object() string { return "" }
+
 func (RemoveServer) within(View) error { return nil }
 
 func (c RemoveServer) apply(m *mutation) (Result, error) {
@@ -51,8 +55,10 @@ type SetMinVersion struct {
 
 func init() { register[SetMinVersion](protocol{version: 1, since: 1}) }
 
-func (SetMinVersion) Kind() string      { return "set_min_version" }
-func (SetMinVersion) object() string    { return "" }
+func (SetMinVersion) Kind() string { return "set_min_version" }
+
+func (SetMinVersion) object() string { return "" }
+
 func (SetMinVersion) within(View) error { return nil }
 
 func (c SetMinVersion) apply(m *mutation) (Result, error) {

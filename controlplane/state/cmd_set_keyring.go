@@ -20,8 +20,10 @@ type Keyring struct {
 
 func init() { register[SetKeyring](protocol{version: 1, since: 1}) }
 
-func (SetKeyring) Kind() string      { return "set_keyring" }
-func (SetKeyring) object() string    { return "" }
+func (SetKeyring) Kind() string { return "set_keyring" }
+
+func (SetKeyring) object() string { return "" }
+
 func (SetKeyring) within(View) error { return nil }
 
 func (c SetKeyring) apply(m *mutation) (Result, error) {

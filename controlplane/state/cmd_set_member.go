@@ -17,8 +17,10 @@ type SetMember struct {
 
 func init() { register[SetMember](protocol{version: 1, since: 1}) }
 
-func (SetMember) Kind() string          { return "set_member" }
-func (c SetMember) object() string      { return "workspace/" + c.Workspace }
+func (SetMember) Kind() string { return "set_member" }
+
+func (c SetMember) object() string { return "workspace/" + c.Workspace }
+
 func (c SetMember) within(v View) error { return v.hasWorkspace(c.Workspace) }
 
 func (c SetMember) apply(m *mutation) (Result, error) {

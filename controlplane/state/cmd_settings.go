@@ -9,8 +9,10 @@ type SetClusterSettings struct {
 
 func init() { register[SetClusterSettings](protocol{version: 1, since: 1}) }
 
-func (SetClusterSettings) Kind() string      { return "set_cluster_settings" }
-func (SetClusterSettings) object() string    { return "cluster/settings" }
+func (SetClusterSettings) Kind() string { return "set_cluster_settings" }
+
+func (SetClusterSettings) object() string { return "cluster/settings" }
+
 func (SetClusterSettings) within(View) error { return nil }
 
 func (c SetClusterSettings) apply(m *mutation) (Result, error) {
@@ -29,8 +31,10 @@ type SetStores struct {
 
 func init() { register[SetStores](protocol{version: 1, since: 1}) }
 
-func (SetStores) Kind() string      { return "set_stores" }
-func (SetStores) object() string    { return "cluster/stores" }
+func (SetStores) Kind() string { return "set_stores" }
+
+func (SetStores) object() string { return "cluster/stores" }
+
 func (SetStores) within(View) error { return nil }
 
 func (c SetStores) apply(m *mutation) (Result, error) {

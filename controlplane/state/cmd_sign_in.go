@@ -11,8 +11,10 @@ type AddSigningKey struct {
 
 func init() { register[AddSigningKey](protocol{version: 1, since: 1}) }
 
-func (AddSigningKey) Kind() string      { return "add_signing_key" }
-func (AddSigningKey) object() string    { return "cluster/signing-key" }
+func (AddSigningKey) Kind() string { return "add_signing_key" }
+
+func (AddSigningKey) object() string { return "cluster/signing-key" }
+
 func (AddSigningKey) within(View) error { return nil }
 
 func (c AddSigningKey) apply(m *mutation) (Result, error) {
@@ -44,8 +46,10 @@ type SetProvider struct {
 
 func init() { register[SetProvider](protocol{version: 1, since: 1}) }
 
-func (SetProvider) Kind() string      { return "set_provider" }
-func (SetProvider) object() string    { return "cluster/provider" }
+func (SetProvider) Kind() string { return "set_provider" }
+
+func (SetProvider) object() string { return "cluster/provider" }
+
 func (SetProvider) within(View) error { return nil }
 
 func (c SetProvider) apply(m *mutation) (Result, error) {

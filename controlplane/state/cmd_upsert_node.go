@@ -16,8 +16,10 @@ type UpsertNode struct {
 
 func init() { register[UpsertNode](protocol{version: 1, since: 1}) }
 
-func (UpsertNode) Kind() string      { return "upsert_node" }
-func (UpsertNode) object() string    { return "" }
+func (UpsertNode) Kind() string { return "upsert_node" }
+
+func (UpsertNode) object() string { return "" }
+
 func (UpsertNode) within(View) error { return nil }
 
 func (c UpsertNode) apply(m *mutation) (Result, error) {

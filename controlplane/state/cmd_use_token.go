@@ -17,8 +17,10 @@ type UseToken struct {
 
 func init() { register[UseToken](protocol{version: 1, since: 1}) }
 
-func (UseToken) Kind() string      { return "use_token" }
-func (c UseToken) object() string  { return "server/" + c.By }
+func (UseToken) Kind() string { return "use_token" }
+
+func (c UseToken) object() string { return "server/" + c.By }
+
 func (UseToken) within(View) error { return nil }
 
 func (c UseToken) apply(m *mutation) (Result, error) {

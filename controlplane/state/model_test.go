@@ -174,18 +174,19 @@ func invariants(t *rapid.T, v state.View, accepted map[string]uint64) {
 		}
 		transitionsAreLegal(t, v.Transitions(j.ID, 0))
 	}
-	for _, u := range v.Usages() {
-		n, err := v.Node(u.NodeID)
+	v.EachLive(func(a *api.Attempt) {
+		n, err := v.Node(a.NodeID)
 		if err != nil {
 			t.Fatal(err)
 		}
+		u := v.UsageOf(n.ID)
 		gpus := slices.Clone(u.GPUs)
 		slices.Sort(gpus)
 		if u.CPUCores > n.Capability.CPU.Cores || u.MemoryBytes > n.Capability.MemoryBytes ||
 			len(slices.Compact(gpus)) != len(u.GPUs) || len(u.Slots) > 1 {
 			t.Fatalf("over capacity: %+v on %+v", u, n.Capability)
 		}
-	}
+	})
 }
 
 func transitionsAreLegal(t *rapid.T, list []state.Transition) {

@@ -1,10 +1,6 @@
 package state
 
-import (
-	"slices"
-
-	"github.com/tunemesh/tunemesh/api"
-)
+import "github.com/tunemesh/tunemesh/api"
 
 // Nodes returns the nodes by id.
 func (v View) Nodes() []api.Node { return tableNodes.list(v) }
@@ -27,9 +23,4 @@ func (v View) EachNode(f func(n *api.Node, desired uint64)) {
 		}
 		f(n, index)
 	}
-}
-
-// mayRun reports whether a node runs jobs of a workspace.
-func mayRun(n *api.Node, workspace string) bool {
-	return len(n.Workspaces) == 0 || slices.Contains(n.Workspaces, workspace)
 }

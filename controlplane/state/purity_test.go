@@ -59,7 +59,7 @@ var now = time.Now
 func impurities(dir string) ([]string, error) {
 	allowed := []string{"bufio", "bytes", "cmp", "context", "crypto/sha256", "encoding/binary", "encoding/hex", "encoding/json",
 		"errors", "fmt", "io", "iter", "maps", "slices", "strings", "sync", "time",
-		"github.com/hashicorp/go-memdb", "github.com/tunemesh/tunemesh/api", "github.com/tunemesh/tunemesh/internal/human"}
+		"github.com/hashicorp/go-memdb", "github.com/tunemesh/tunemesh/api", "github.com/tunemesh/tunemesh/internal/human", "github.com/tunemesh/tunemesh/scheduler"}
 	timeFuncs := []string{"Now", "Since", "Until", "After", "AfterFunc", "Tick", "NewTimer", "NewTicker", "Sleep"}
 	fset := token.NewFileSet()
 	names, err := filepath.Glob(filepath.Join(dir, "*.go"))

@@ -232,21 +232,21 @@ func TestAPlacementIsCheckedAgainstTheCurrentState(t *testing.T) {
 
 	m.notPlaced(state.ErrNotFound, `no stage "zz"`, state.Placement{JobID: "j", Stage: "zz", NodeID: "n1"})
 	m.notPlaced(state.ErrNotFound, `no node "n9"`, state.Placement{JobID: "j", Stage: "a", NodeID: "n9"})
-	m.notPlaced(state.ErrConflict, "engine peft", state.Placement{JobID: "j", Stage: "c", NodeID: "n1"})
-	m.notPlaced(state.ErrConflict, "2 of 2 cores free, want 3", state.Placement{JobID: "j", Stage: "a", NodeID: "n1", Devices: api.Devices{CPUCores: 3}})
+	m.notPlaced(state.ErrConflict, "engine: runs native", state.Placement{JobID: "j", Stage: "c", NodeID: "n1"})
+	m.notPlaced(state.ErrConflict, "cores: 2 of 2 free", state.Placement{JobID: "j", Stage: "a", NodeID: "n1", Devices: api.Devices{CPUCores: 3}})
 	m.notPlaced(state.ErrConflict, "GPU 1", state.Placement{JobID: "j", Stage: "a", NodeID: "n1", Devices: api.Devices{GPUs: []int{1}}})
 	m.notPlaced(state.ErrConflict, "GPU 0", state.Placement{JobID: "j", Stage: "a", NodeID: "n1", Devices: api.Devices{GPUs: []int{0, 0}}})
 	m.notPlaced(state.ErrInvalid, "negative", state.Placement{JobID: "j", Stage: "a", NodeID: "n1", Devices: api.Devices{CPUCores: -1}})
 	m.must(state.SetDrain{NodeID: "n2", Drain: true})
-	m.notPlaced(state.ErrConflict, "accepts no new attempts", state.Placement{JobID: "j", Stage: "a", NodeID: "n2"})
+	m.notPlaced(state.ErrConflict, "draining", state.Placement{JobID: "j", Stage: "a", NodeID: "n2"})
 	m.placed(place)
 	m.notPlaced(state.ErrConflict, "running, not ready", place)
-	m.notPlaced(state.ErrConflict, "0 of 2 cores", state.Placement{JobID: "j", Stage: "b", NodeID: "n1", Devices: api.Devices{CPUCores: 1}})
+	m.notPlaced(state.ErrConflict, "cores: 0 of 2 free", state.Placement{JobID: "j", Stage: "b", NodeID: "n1", Devices: api.Devices{CPUCores: 1}})
 	m.notPlaced(state.ErrConflict, "training slot", state.Placement{JobID: "j", Stage: "b", NodeID: "n1", Slot: "training"})
 	m.notPlaced(state.ErrConflict, "GPU 0", state.Placement{JobID: "j", Stage: "b", NodeID: "n1", Devices: api.Devices{GPUs: []int{0}}})
 	m.notPlaced(state.ErrConflict, "memory", state.Placement{JobID: "j", Stage: "b", NodeID: "n1", Devices: api.Devices{MemoryBytes: 17 << 30}})
-	u := m.store.Usages()
-	if len(u) != 1 || u[0].NodeID != "n1" || u[0].CPUCores != 2 || len(u[0].GPUs) != 1 || len(u[0].Slots) != 1 {
+	u := m.store.UsageOf("n1")
+	if u.CPUCores != 2 || len(u.GPUs) != 1 || len(u.Slots) != 1 {
 		t.Fatalf("usages %+v", u)
 	}
 }

@@ -86,7 +86,7 @@ var mayImport = map[string][]string{
 	"controlplane/rest":      {"api", "controlplane", "internal", "scheduler", "trainer/plan", "ui"},
 	"controlplane/secrets":   {"api"},
 	"controlplane/shape":     {"api"},
-	"controlplane/state":     {"api"},
+	"controlplane/state":     {"api", "scheduler"},
 	"controlplane/trust":     {},
 	"controlplane/uploads":   {"api", "controlplane/artifacts", "controlplane/auth", "controlplane/problem", "controlplane/quota", "controlplane/state"},
 	"controlplane/wording":   {"api", "internal/assistant"},
