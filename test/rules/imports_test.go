@@ -249,20 +249,8 @@ func TestAPIAndContractHaveNoDependencies(t *testing.T) {
 }
 
 // pure packages do no I/O and know no time and no chance: the same input gives the same result.
-var pure = []string{"controlplane/catalog", "controlplane/planning", "internal/assistant", "scheduler", "trainer/plan"}
-
-func TestPurePackagesDoNoIO(t *testing.T) {
-	for _, p := range packages(t) {
-		if !slices.Contains(pure, p.ImportPath) {
-			continue
-		}
-		for _, imported := range p.Imports {
-			if slices.ContainsFunc([]string{"os", "net", "math/rand", "crypto/rand", "syscall", "log"}, func(d string) bool { return within(imported, d) }) {
-				t.Errorf("%s imports %s, but must do no I/O", p.ImportPath, imported)
-			}
-		}
-	}
-}
+// purity_test.go checks it.
+var pure = []string{"controlplane/catalog", "controlplane/planning", "controlplane/state", "internal/assistant", "scheduler", "trainer/plan"}
 
 func TestEveryPackageHasADocComment(t *testing.T) {
 	banned := []string{"util", "utils", "common", "helpers", "misc"}
