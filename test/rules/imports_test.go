@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/tunemesh/tunemesh/api"
 )
 
 const module = "github.com/tunemesh/tunemesh/"
@@ -165,12 +167,9 @@ func TestTheTrainerDoesNotImportTheAssistant(t *testing.T) {
 	}
 }
 
-// stages are the built-in stages in the order in which a job runs them.
-var stages = []string{"dataset", "validation", "preprocessing", "training", "evaluation", "export"}
-
 func TestNoStageImportsALaterOne(t *testing.T) {
 	at := func(path string) int {
-		return slices.IndexFunc(stages, func(s string) bool { return within(path, "trainer/stage/"+s) })
+		return slices.IndexFunc(api.KindNames(), func(s string) bool { return within(path, "trainer/stage/"+s) })
 	}
 	seen := 0
 	for _, p := range packages(t) {
@@ -184,8 +183,8 @@ func TestNoStageImportsALaterOne(t *testing.T) {
 			}
 		}
 	}
-	if seen < len(stages) {
-		t.Errorf("found %d stages, want %d", seen, len(stages))
+	if want := len(api.DefaultPipeline().Stages); seen < want {
+		t.Errorf("found %d stages, want at least %d", seen, want)
 	}
 }
 
