@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 	"net"
@@ -56,7 +57,7 @@ type Config struct {
 	// StallLimit is how long a write to the log may take before the server stops itself.
 	StallLimit time.Duration
 	// If the free disk space is below both MinFreePercent and MinFreeBytes, new commands are
-	// refused. Both count, because five per cent of a large disk is more than a log ever needs.
+	// refused. Both count, because five percent of a large disk is more than a log ever needs.
 	MinFreePercent float64
 	MinFreeBytes   uint64
 	// ApplyTimeout limits Apply if the context has no deadline.
@@ -64,27 +65,14 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	def := func(d *time.Duration, v time.Duration) {
-		if *d == 0 {
-			*d = v
-		}
-	}
-	def(&c.HeartbeatTimeout, 750*time.Millisecond)
-	def(&c.SnapshotInterval, 2*time.Minute)
-	def(&c.StallLimit, 10*time.Second)
-	def(&c.ApplyTimeout, 10*time.Second)
-	if c.SnapshotThreshold == 0 {
-		c.SnapshotThreshold = 8192
-	}
-	if c.TrailingLogs == 0 {
-		c.TrailingLogs = 10240
-	}
-	if c.MinFreePercent == 0 {
-		c.MinFreePercent = 5
-	}
-	if c.MinFreeBytes == 0 {
-		c.MinFreeBytes = 1 << 30
-	}
+	c.HeartbeatTimeout = cmp.Or(c.HeartbeatTimeout, 750*time.Millisecond)
+	c.SnapshotInterval = cmp.Or(c.SnapshotInterval, 2*time.Minute)
+	c.StallLimit = cmp.Or(c.StallLimit, 10*time.Second)
+	c.ApplyTimeout = cmp.Or(c.ApplyTimeout, 10*time.Second)
+	c.SnapshotThreshold = cmp.Or(c.SnapshotThreshold, 8192)
+	c.TrailingLogs = cmp.Or(c.TrailingLogs, 10240)
+	c.MinFreePercent = cmp.Or(c.MinFreePercent, 5)
+	c.MinFreeBytes = cmp.Or(c.MinFreeBytes, 1<<30)
 	if c.OpenLog == nil {
 		c.OpenLog = OpenLog
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // diskGuard refuses new commands while the disk is nearly full. On a full disk the log cannot be
@@ -30,7 +32,8 @@ func (g *diskGuard) check() error {
 	g.checked, g.err = time.Now(), nil
 	free, total, ok := diskFree(g.dir)
 	if ok && total > 0 && float64(free)/float64(total)*100 < g.minPercent && free < g.minBytes {
-		g.err = fmt.Errorf("consensus: %w: only %d MiB of %d MiB are free in %s: free some space", ErrDiskFull, free>>20, total>>20, g.dir)
+		g.err = fmt.Errorf("consensus: %w: only %s of %s are free in %s: free some space",
+			ErrDiskFull, human.Bytes(int64(free)), human.Bytes(int64(total)), g.dir)
 	}
 	return g.err
 }

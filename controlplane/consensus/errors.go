@@ -7,7 +7,7 @@ import (
 
 // Compare these with errors.Is.
 var (
-	// ErrNotLeader means that nothing was done. Ask the leader.
+	// ErrNotLeader means that nothing was done. Send the request to the leader.
 	ErrNotLeader = errors.New("this server is not the leader")
 	// ErrUnknownOutcome means that the command may or may not take effect. Repeat it with the same
 	// id, or read the state.

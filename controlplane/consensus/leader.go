@@ -116,12 +116,10 @@ func (n *Node) becomeReady() bool {
 			log.Info("this server is the leader", "term", term, "index", n.store.Index())
 			return true
 		}
-		log.Warn("cannot lead yet; retrying", "term", term, "err", err)
-		timer := time.NewTimer(100 * time.Millisecond)
+		log.Warn("cannot lead yet; retrying", "term", term, "error", err)
 		select {
-		case <-timer.C:
+		case <-time.After(100 * time.Millisecond):
 		case <-n.stop:
-			timer.Stop()
 			return false
 		}
 	}
@@ -151,6 +149,6 @@ func (n *Node) announce() {
 		}
 	}
 	if _, err := n.Apply(ctx, state.UpsertServer{Server: self}); err != nil {
-		n.config.Log.Warn("cannot record this server's address", "err", err)
+		n.config.Log.Warn("cannot record this server's address", "error", err)
 	}
 }

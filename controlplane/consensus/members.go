@@ -43,9 +43,10 @@ type Member struct {
 
 // Members returns the servers in this server's latest Raft configuration. It is empty until a
 // leader has contacted this server.
-func (n *Node) Members() []Member {
-	var out []Member
-	for _, s := range n.raft.GetConfiguration().Configuration().Servers {
+func (n *Node) Members() []Member { return membersOf(n.raft.GetConfiguration().Configuration()) }
+
+func membersOf(c raft.Configuration) (out []Member) {
+	for _, s := range c.Servers {
 		out = append(out, Member{ID: string(s.ID), Address: string(s.Address), Voter: s.Suffrage == raft.Voter})
 	}
 	return out
@@ -64,13 +65,15 @@ func (n *Node) AddNonvoter(ctx context.Context, s state.Server) error {
 	return n.add(ctx, s, n.raft.AddNonvoter)
 }
 
-func (n *Node) add(ctx context.Context, s state.Server, addServer func(raft.ServerID, raft.ServerAddress, uint64, time.Duration) raft.IndexFuture) error {
+type addFunc func(id raft.ServerID, address raft.ServerAddress, prevIndex uint64, timeout time.Duration) raft.IndexFuture
+
+func (n *Node) add(ctx context.Context, s state.Server, addServer addFunc) error {
 	if _, err := n.Apply(ctx, state.UpsertServer{Server: s}); err != nil {
 		return err
 	}
 	ctx, cancel := n.withTimeout(ctx)
 	defer cancel()
-	future := addServer(raft.ServerID(s.ID), raft.ServerAddress(s.RaftAddress), 0, time.Until(deadlineOf(ctx)))
+	future := addServer(raft.ServerID(s.ID), raft.ServerAddress(s.RaftAddress), 0, timeLeft(ctx))
 	if err := n.await(ctx, future); err != nil {
 		return fmt.Errorf("consensus: add server %s: %w", s.ID, err)
 	}
@@ -81,7 +84,7 @@ func (n *Node) add(ctx context.Context, s state.Server, addServer func(raft.Serv
 func (n *Node) RemoveServer(ctx context.Context, id string) error {
 	bounded, cancel := n.withTimeout(ctx)
 	defer cancel()
-	future := n.raft.RemoveServer(raft.ServerID(id), 0, time.Until(deadlineOf(bounded)))
+	future := n.raft.RemoveServer(raft.ServerID(id), 0, timeLeft(bounded))
 	if err := n.await(bounded, future); err != nil {
 		return fmt.Errorf("consensus: remove server %s: %w", id, err)
 	}
@@ -134,11 +137,6 @@ func (n *Node) Committed() uint64 { return n.raft.CommitIndex() }
 func (n *Node) LeaderID() string {
 	_, id := n.raft.LeaderWithID()
 	return string(id)
-}
-
-func deadlineOf(ctx context.Context) time.Time {
-	d, _ := ctx.Deadline()
-	return d
 }
 
 // RaftAddress returns the HOST:PORT at which other servers reach this one.

@@ -144,7 +144,7 @@ func (n *Node) fatal(err error) {
 	if n.closed.Load() {
 		return
 	}
-	n.config.Log.Error("this server must stop", "err", err)
+	n.config.Log.Error("this server must stop", "error", err)
 	n.config.Fatal(err)
 }
 

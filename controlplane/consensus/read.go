@@ -77,7 +77,7 @@ func (n *Node) Leading(ctx context.Context) error {
 	return err
 }
 
-// leadingTerm waits until this server may answer as the leader, and returns its term.
+// leadingTerm waits until this server may respond as the leader, and returns its term.
 func (n *Node) leadingTerm(ctx context.Context) (uint64, error) {
 	for {
 		term, changed := n.ready.get()
@@ -88,18 +88,14 @@ func (n *Node) leadingTerm(ctx context.Context) (uint64, error) {
 			return term, nil
 		}
 		// Check again regularly, because a server can stop leading without becoming ready.
-		timer := time.NewTimer(100 * time.Millisecond)
 		select {
 		case <-changed:
-		case <-timer.C:
+		case <-time.After(100 * time.Millisecond):
 		case <-ctx.Done():
-			timer.Stop()
 			return 0, n.notLeader()
 		case <-n.stop:
-			timer.Stop()
 			return 0, n.notLeader()
 		}
-		timer.Stop()
 	}
 }
 
@@ -117,14 +113,14 @@ func (n *Node) IsLeader() bool { return n.raft.State() == raft.Leader }
 
 // LeaderHTTP returns the base URL of the leader's API, or false if it is not known.
 func (n *Node) LeaderHTTP() (string, bool) {
-	_, id := n.raft.LeaderWithID()
+	id := n.LeaderID()
 	if id == "" {
 		return "", false
 	}
-	if string(id) == n.config.ID {
+	if id == n.config.ID {
 		return n.config.HTTPAddress, true
 	}
-	s, err := n.store.Server(string(id))
+	s, err := n.store.Server(id)
 	if err != nil || s.HTTPAddress == "" {
 		return "", false
 	}
@@ -155,15 +151,14 @@ type Stats struct {
 
 // Stats returns the current figures.
 func (n *Node) Stats() Stats {
-	_, leader := n.raft.LeaderWithID()
 	term, _ := n.ready.get()
 	s := Stats{
 		State: n.raft.State().String(), Term: n.raft.CurrentTerm(), LastIndex: n.raft.LastIndex(),
 		CommitIndex: n.raft.CommitIndex(), AppliedIndex: n.fsm.progress.at(), StateIndex: n.store.Index(),
-		LeaderID: string(leader), Ready: term != 0,
+		LeaderID: n.LeaderID(), Ready: term != 0,
 	}
-	for _, m := range n.raft.GetConfiguration().Configuration().Servers {
-		if m.Suffrage == raft.Voter {
+	for _, m := range n.Members() {
+		if m.Voter {
 			s.Voters++
 		}
 	}

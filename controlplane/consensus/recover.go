@@ -78,7 +78,7 @@ func (r *OfflineNode) readSnapshot() error {
 		return fmt.Errorf("consensus: snapshot %s: %w", list[0].ID, err)
 	}
 	r.Last, r.Term = meta.Index, meta.Term
-	r.setMembers(meta.Configuration)
+	r.Members = membersOf(meta.Configuration)
 	return nil
 }
 
@@ -99,18 +99,11 @@ func (r *OfflineNode) replay() error {
 				return fmt.Errorf("consensus: entry %d: %w", index, err)
 			}
 		case raft.LogConfiguration:
-			r.setMembers(raft.DecodeConfiguration(entry.Data))
+			r.Members = membersOf(raft.DecodeConfiguration(entry.Data))
 		}
 		r.Last, r.Term = index, entry.Term
 	}
 	return nil
-}
-
-func (r *OfflineNode) setMembers(c raft.Configuration) {
-	r.Members = nil
-	for _, s := range c.Servers {
-		r.Members = append(r.Members, Member{ID: string(s.ID), Address: string(s.Address), Voter: s.Suffrage == raft.Voter})
-	}
 }
 
 // Self returns this server's entry in Members, or false if it has been removed.
@@ -138,8 +131,9 @@ func (r *OfflineNode) Recover() error {
 	if err := r.State.AdaptTo(r.State.At(), index); err != nil {
 		return fmt.Errorf("consensus: recover: %w", err)
 	}
-	configuration := raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: raft.ServerID(self.ID), Address: raft.ServerAddress(self.Address)}}}
-	_, transport := raft.NewInmemTransport(raft.ServerAddress(self.Address))
+	voter := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(self.ID), Address: raft.ServerAddress(self.Address)}
+	configuration := raft.Configuration{Servers: []raft.Server{voter}}
+	_, transport := raft.NewInmemTransport(voter.Address)
 	defer func() { _ = transport.Close() }()
 	sink, err := r.snapshots.Create(raft.SnapshotVersionMax, index, r.Term, configuration, index, transport)
 	if err != nil {

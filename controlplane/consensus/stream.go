@@ -2,7 +2,9 @@ package consensus
 
 import (
 	"fmt"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -90,10 +92,7 @@ func (s *stream) Close() error {
 // closeConns closes every connection.
 func (s *stream) closeConns() {
 	s.mu.Lock()
-	open := make([]*conn, 0, len(s.conns))
-	for c := range s.conns {
-		open = append(open, c)
-	}
+	open := slices.Collect(maps.Keys(s.conns))
 	s.mu.Unlock()
 	for _, c := range open {
 		_ = c.Close()
