@@ -64,7 +64,7 @@ type TaskAdvice struct {
 	Advice
 }
 
-// ConfigRequest asks for the settings of a training.
+// ConfigRequest asks for the settings of a training run.
 //
 //	POST /api/v1/ai/suggest-config
 type ConfigRequest struct {
@@ -76,7 +76,7 @@ type ConfigRequest struct {
 	MaxMinutes int             `json:"max_minutes,omitempty" minimum:"0" maximum:"100000" doc:"how long the training may take; 30 by default"`
 }
 
-// ConfigAdvice has settings for a training, and what they cost.
+// ConfigAdvice has settings for a training run, and what they cost.
 type ConfigAdvice struct {
 	Model        string          `json:"model,omitempty" example:"smollm2"`
 	Epochs       int             `json:"epochs"`
@@ -104,7 +104,7 @@ type ModelChoice struct {
 	Pull        string  `json:"pull,omitempty" doc:"command that adds the model to the mesh; absent if it is there" example:"tunemesh model pull hf:HuggingFaceTB/SmolLM2-135M-Instruct"`
 }
 
-// MetricsRequest asks what the curves of a training mean: of a job, or of the given points.
+// MetricsRequest asks what the curves of a training run mean: of a job, or of the given points.
 //
 //	POST /api/v1/ai/explain-metrics
 type MetricsRequest struct {

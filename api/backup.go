@@ -138,7 +138,7 @@ type Backups struct {
 	Unreadable []string `json:"unreadable,omitempty" doc:"destinations that could not be listed, with the reason"`
 }
 
-// StoredFiles asks which files are in the object store. The reply lists those that are missing.
+// StoredFiles asks which files are in the object store. The response lists those that are missing.
 //
 //	POST /api/v1/backups/stored-files
 type StoredFiles struct {

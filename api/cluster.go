@@ -47,7 +47,7 @@ type Peer struct {
 //
 //	GET /api/v1/cluster/gossip
 type Gossip struct {
-	// Server and Name identify the server that answered. Others may see other members.
+	// Server and Name identify the server that responded. Others may see other members.
 	Server  string         `json:"server"`
 	Name    string         `json:"name"`
 	Members []GossipMember `json:"members" doc:"sorted by name, including the server itself"`
@@ -90,7 +90,7 @@ type ServerHello struct {
 	Applied   uint64 `json:"applied_index"`
 }
 
-// HelloReply answers a ServerHello with the server's own and those it has received recently, so
+// HelloReply is the response to a ServerHello, with the server's own and those it has received recently, so
 // that servers that know only one address find each other.
 //
 //	POST /peer/v1/hello
@@ -242,7 +242,7 @@ type RestorePreview struct {
 	Nodes  int     `json:"nodes" doc:"nodes that can connect again"`
 }
 
-// EnrolRequest enrols a machine as a node. The signature proves that it has the private key.
+// EnrolRequest enrolls a machine as a node. The signature proves that it has the private key.
 //
 //	POST /agent/v1/nodes/{id}/enrol
 type EnrolRequest struct {

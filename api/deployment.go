@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// DeploymentState says whether a deployment answers.
+// DeploymentState says whether a deployment accepts requests.
 type DeploymentState string
 
 // States of a deployment.
@@ -53,12 +53,12 @@ type ServingRequest struct {
 	Body json.RawMessage `json:"body"`
 }
 
-// The agent streams the answer as the body of this request, with the status in the header
+// The agent streams the response as the body of this request, with the status in the header
 // ServingStatusHeader:
 //
 //	POST /agent/v1/attempts/{fence}/requests/{id}
 
-// ServingStatusHeader has the HTTP status of an answer that the agent passes on.
+// ServingStatusHeader has the HTTP status of a response that the agent passes on.
 const ServingStatusHeader = "Tunemesh-Answer-Status"
 
 // ChatRequest is the part of OpenAI's chat completion request that deployments understand.

@@ -27,7 +27,7 @@ type Login struct {
 	// Token is a JWT. Other services can verify it with the keys at /.well-known/jwks.json.
 	Token     string `json:"token" doc:"access token: send it as a bearer token"`
 	ExpiresIn int    `json:"expires_in" doc:"seconds until the token expires" example:"600"`
-	// RefreshToken is empty in the answer to a refresh: the old one stays valid.
+	// RefreshToken is empty in the response to a refresh: the old one stays valid.
 	RefreshToken string `json:"refresh_token,omitempty" doc:"keep it secret; POST /api/v1/auth/refresh returns a new access token for it"`
 	// Device grants no access, and stays valid after a logout.
 	Device string `json:"device,omitempty" doc:"send it with the next login in the header Tunemesh-Device, so that others cannot lock you out"`
@@ -89,8 +89,8 @@ type DeviceCode struct {
 	ExpiresAt time.Time `json:"expires_at"`
 }
 
-// DeviceWait waits until the user has decided, for up to half a minute. If they have not, the answer
-// has no token: ask again.
+// DeviceWait waits until the user has decided, for up to half a minute. If they have not, the response
+// has no token: repeat the request.
 //
 //	POST /api/v1/auth/device/login
 type DeviceWait struct {

@@ -239,7 +239,7 @@ func (p Pipeline) Ancestors(name string) []string {
 }
 
 // TopologicalOrder returns the stage names so that each comes after its predecessors, and
-// otherwise in the order of Nodes (Kahn 1962). It returns nil if there is a cycle.
+// otherwise in the order of Stages (Kahn 1962). It returns nil if there is a cycle.
 func (p Pipeline) TopologicalOrder() []string {
 	waiting := map[string]int{}
 	for _, e := range p.Edges {

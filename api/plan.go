@@ -17,7 +17,7 @@ type PlanData struct {
 	Task    string `json:"task,omitempty" doc:"the task that was found in the data, if the config does not name one"`
 }
 
-// PlanTime is the expected duration of a training.
+// PlanTime is the expected duration of a training run.
 type PlanTime struct {
 	Seconds      float64 `json:"seconds"`
 	AtLeast      float64 `json:"at_least" doc:"the duration is very likely between at_least and at_most seconds"`

@@ -2,7 +2,7 @@ package api
 
 import "time"
 
-// StoreProbe contains presigned URLs with which a machine can test its connection to the object
+// StoreProbe contains presigned URLs with which a node can test its connection to the object
 // store: it writes a small object, reads it back and deletes it.
 //
 //	POST /api/v1/doctor/probe

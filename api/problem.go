@@ -56,7 +56,7 @@ const (
 	ProblemNotLeader    = problems + "not-leader"
 	ProblemOverloaded   = problems + "overloaded"
 	ProblemNotReady     = problems + "not-ready"
-	// ProblemForeign means that the answer is not from a Tunemesh server but from something in
+	// ProblemForeign means that the response is not from a Tunemesh server but from something in
 	// between, such as a proxy. Only the client uses it.
 	ProblemForeign = problems + "foreign"
 )
@@ -71,7 +71,7 @@ type ProblemType struct {
 // Name returns the type without the address of its description.
 func (t ProblemType) Name() string { return strings.TrimPrefix(t.Type, problems) }
 
-// ProblemTypes lists what a server can answer, by status.
+// ProblemTypes lists the problems that a server can return, by status.
 var ProblemTypes = []ProblemType{
 	{ProblemMalformed, 400, "The request cannot be read, for example because its body is not JSON. Correct the program."},
 	{ProblemUnauthorized, 401, "The token is missing, wrong, expired or revoked. Get a new one."},

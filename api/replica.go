@@ -6,7 +6,7 @@ import "time"
 // routes.
 
 // ReadIndex is an index that contains every change that was acknowledged before the request. Once a
-// replica has applied it, its answers are as new as the leader's.
+// replica has applied it, its responses are as new as the leader's.
 //
 //	GET /peer/v1/read-index
 type ReadIndex struct {

@@ -24,7 +24,7 @@ const (
 type SignIn struct {
 	Email    string          `json:"email,omitempty" maxLength:"254" example:"anna@example.org"`
 	Password string          `json:"password,omitempty" maxLength:"1024"`
-	Provider *ProviderAnswer `json:"provider,omitempty" doc:"what the OpenID provider has answered; see POST /api/v1/auth/provider/start"`
+	Provider *ProviderAnswer `json:"provider,omitempty" doc:"the response of the OpenID provider; see POST /api/v1/auth/provider/start"`
 	Code     string          `json:"code,omitempty" maxLength:"256" doc:"the code from a sign-in link; it works once"`
 	Token    string          `json:"token,omitempty" maxLength:"512" doc:"an access token of the role viewer, user or admin"`
 }

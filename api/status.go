@@ -14,7 +14,7 @@ const (
 //	GET /api/v1/status
 type Status struct {
 	At time.Time `json:"at"`
-	// Server is the name of the server that answered.
+	// Server is the name of the server that responded.
 	Server    string         `json:"server"`
 	Leader    string         `json:"leader,omitempty" doc:"name of the leader; absent if there is none"`
 	Servers   []ServerStatus `json:"servers"`
@@ -37,9 +37,9 @@ type ServerStatus struct {
 	Leader  bool   `json:"leader"`
 	Voter   bool   `json:"voter"`
 	Replica bool   `json:"replica,omitempty" doc:"the server is a read replica: it never votes and never leads"`
-	// Error says why the server does not answer. The fields below are then empty.
-	Error string `json:"error,omitempty" doc:"why the server does not answer"`
-	Lag   uint64 `json:"lag,omitempty" doc:"number of log entries behind the server that answered"`
+	// Error says why the server does not respond. The fields below are then empty.
+	Error string `json:"error,omitempty" doc:"why the server does not respond"`
+	Lag   uint64 `json:"lag,omitempty" doc:"number of log entries behind the server that responded"`
 	Disk  *Disk  `json:"disk,omitempty"`
 	// CertificateEnds is absent without TLS.
 	CertificateEnds *time.Time `json:"certificate_ends,omitempty"`

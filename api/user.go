@@ -2,7 +2,7 @@ package api
 
 import "time"
 
-// UserRequest creates an account. Without a password, the answer has a link with which its owner
+// UserRequest creates an account. Without a password, the response has a link with which its owner
 // chooses one.
 //
 //	POST /api/v1/users
@@ -91,5 +91,5 @@ type Acceptance struct {
 	Name     string `json:"name,omitempty" maxLength:"128"`
 	Password string `json:"password,omitempty" maxLength:"1024" doc:"10 characters or more"`
 	// Provider connects the account with a login at the OpenID provider instead.
-	Provider *ProviderAnswer `json:"provider,omitempty" doc:"instead of a password: what the OpenID provider has answered"`
+	Provider *ProviderAnswer `json:"provider,omitempty" doc:"instead of a password: the response of the OpenID provider"`
 }

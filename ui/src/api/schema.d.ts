@@ -2074,7 +2074,7 @@ export interface components {
             name?: string;
             /** @description 10 characters or more */
             password?: string;
-            /** @description instead of a password: what the OpenID provider has answered */
+            /** @description instead of a password: the response of the OpenID provider */
             provider?: components["schemas"]["ProviderAnswer"];
         };
         Advice: {
@@ -2337,7 +2337,7 @@ export interface components {
             /** Format: date-time */
             next_at?: string;
             schedule: components["schemas"]["BackupSchedule"];
-            /** @description places that could not be listed, with the reason */
+            /** @description destinations that could not be listed, with the reason */
             unreadable?: string[];
         };
         BucketSize: {
@@ -4418,12 +4418,12 @@ export interface components {
             /** Format: date-time */
             certificate_ends?: string;
             disk?: components["schemas"]["Disk"];
-            /** @description why the server does not answer */
+            /** @description why the server does not respond */
             error?: string;
             id: string;
             /**
              * Format: int64
-             * @description number of log entries behind the server that answered
+             * @description number of log entries behind the server that responded
              */
             lag?: number;
             leader: boolean;
@@ -4464,7 +4464,7 @@ export interface components {
             /** @example anna@example.org */
             email?: string;
             password?: string;
-            /** @description what the OpenID provider has answered; see POST /api/v1/auth/provider/start */
+            /** @description the response of the OpenID provider; see POST /api/v1/auth/provider/start */
             provider?: components["schemas"]["ProviderAnswer"];
             /** @description an access token of the role viewer, user or admin */
             token?: string;
