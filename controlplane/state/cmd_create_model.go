@@ -53,7 +53,8 @@ func (c CreateModel) apply(m *mutation) (Result, error) {
 // amend updates the description of a model.
 func (m *mutation) amend(have, with api.Model) {
 	n := have
-	n.Architecture, n.Parameters, n.License, n.Bundled, n.Source = with.Architecture, with.Parameters, with.License, with.Bundled, with.Source
+	n.Architecture, n.Parameters = with.Architecture, with.Parameters
+	n.License, n.Bundled, n.Source = with.License, with.Bundled, with.Source
 	if !sameJSON(n, have) {
 		n.Index = m.index
 		tableModels.put(m, &n)

@@ -42,7 +42,8 @@ func (c DeleteCheckpoints) apply(m *mutation) (Result, error) {
 				continue
 			}
 			if i == len(s.Checkpoints)-1 && !s.State.Done() && !c.Force {
-				return Result{}, inUse("without checkpoint %s, job %q would repeat stage %s from the beginning when it is resumed", k.Name, j.ID, s.Name)
+				return Result{}, inUse("without checkpoint %s, job %q would repeat stage %s from the beginning when it is resumed",
+					k.Name, j.ID, s.Name)
 			}
 			files = append(files, k.Files...)
 		}

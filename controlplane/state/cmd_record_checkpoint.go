@@ -36,7 +36,8 @@ func (c RecordCheckpoint) apply(m *mutation) (Result, error) {
 	}
 	have := stagesByName.get(m, a.JobID, a.Stage)
 	if !maySave(a, have) {
-		return Result{}, staleFence("attempt %d of stage %s of job %s is no longer current and cannot save checkpoints", a.Number, a.Stage, a.JobID)
+		return Result{}, staleFence("attempt %d of stage %s of job %s is no longer current and cannot save checkpoints",
+			a.Number, a.Stage, a.JobID)
 	}
 	s := *have
 	kept := slices.DeleteFunc(slices.Clone(s.Checkpoints), func(k api.Checkpoint) bool { return k.Name == c.Saved.Name })

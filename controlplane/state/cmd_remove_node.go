@@ -25,7 +25,8 @@ func (c RemoveNode) apply(m *mutation) (Result, error) {
 	}
 	live := liveAttempts.all(m, c.NodeID)
 	if len(live) > 0 && !c.Force {
-		return Result{}, conflict("node %q still runs something (live attempts: %d): drain it and wait, or use --force if it is gone", c.NodeID, len(live))
+		return Result{}, conflict("node %q still runs something (live attempts: %d): drain it and wait, or use --force if it is gone",
+			c.NodeID, len(live))
 	}
 	lost := MarkLost{At: c.At}
 	for _, a := range live {

@@ -70,7 +70,8 @@ func (m *mutation) report(r Report) error {
 		if a.ReportSum == sum {
 			return nil
 		}
-		return staleFence("the report is too late: attempt %d of stage %s of job %s already ended as %s", a.Number, a.Stage, a.JobID, a.State)
+		return staleFence("the report is too late: attempt %d of stage %s of job %s already ended as %s",
+			a.Number, a.Stage, a.JobID, a.State)
 	}
 	s := stagesByName.get(m, a.JobID, a.Stage)
 	if s == nil || s.Fence != a.Fence || s.State != api.StageRunning {

@@ -35,7 +35,8 @@ func (c UpsertNode) apply(m *mutation) (Result, error) {
 		if !bytes.Equal(have.PublicKey, n.PublicKey) {
 			return Result{}, conflict("node %q is registered with another key: delete the agent's identity to join as a new node", n.ID)
 		}
-		n.CreatedAt, n.Drain, n.OwnDrain, n.Approval, n.Workspaces = have.CreatedAt, have.Drain, have.OwnDrain, have.Approval, have.Workspaces
+		n.CreatedAt, n.Approval, n.Workspaces = have.CreatedAt, have.Approval, have.Workspaces
+		n.Drain, n.OwnDrain = have.Drain, have.OwnDrain
 		same := n
 		same.Index = have.Index
 		if sameJSON(same, *have) {

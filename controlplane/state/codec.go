@@ -76,7 +76,8 @@ func Encode(c Command) ([]byte, error) {
 		return nil, invalid("", "cannot encode %s: %v", c.Kind(), err)
 	}
 	if len(entry) > MaxEntry {
-		return nil, invalid("", "%s needs %d bytes in the log, at most %d are allowed: put large data into artifacts", c.Kind(), len(entry), MaxEntry)
+		return nil, invalid("", "%s needs %d bytes in the log, at most %d are allowed: put large data into artifacts",
+			c.Kind(), len(entry), MaxEntry)
 	}
 	return entry, nil
 }
@@ -89,7 +90,8 @@ func Decode(entry []byte) (Command, error) {
 	}
 	known, ok := codecs[e.Kind]
 	if !ok || e.Version < 1 || e.Version > known.version {
-		return nil, fmt.Errorf("state: %w: %q version %d: this server is older than the cluster: upgrade it", ErrUnknownCommand, e.Kind, e.Version)
+		return nil, fmt.Errorf("state: %w: %q version %d: this server is older than the cluster: upgrade it",
+			ErrUnknownCommand, e.Kind, e.Version)
 	}
 	c, err := known.decode(e.Command)
 	if err != nil {

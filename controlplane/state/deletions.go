@@ -39,7 +39,8 @@ func (m *mutation) deletion(kind api.DeletionKind, id string) *Deletion {
 
 // deleted records a deletion. It adds to one of the same thing that is still pending.
 func (m *mutation) deleted(kind api.DeletionKind, id, workspace, by string, at time.Time, files []api.Artifact) {
-	d := Deletion{Workspace: workspace, Deletion: api.Deletion{Kind: kind, ID: id, DeletedBy: by, DeletedAt: at, Pending: true, Index: m.index}}
+	d := Deletion{Workspace: workspace}
+	d.Deletion = api.Deletion{Kind: kind, ID: id, DeletedBy: by, DeletedAt: at, Pending: true, Index: m.index}
 	if have := m.deletion(kind, id); have != nil && have.Pending {
 		d.Remove = slices.Clone(have.Remove)
 	}

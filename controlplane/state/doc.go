@@ -7,4 +7,7 @@
 // all times, ids and random values are in the command. Rows are immutable: writers copy
 // them. The package does not depend on Raft, HTTP or agents: consensus applies the
 // committed entries, and everything else only reads.
+//
+// Each file cmd_*.go has everything about one command, or a few small ones. The other
+// files have the tables, the methods that read them, and what several commands share.
 package state
