@@ -23,7 +23,8 @@ func (n *Node) Apply(ctx context.Context, c state.Command) (state.Result, error)
 		return state.Result{}, err
 	}
 	if need, have := state.Since(c), n.store.MinVersion(); need > have {
-		return state.Result{}, fmt.Errorf("consensus: %w: %s needs protocol version %d, but the cluster uses %d: upgrade all servers first", ErrProtocol, c.Kind(), need, have)
+		return state.Result{}, fmt.Errorf("consensus: %w: %s needs protocol version %d, but the cluster uses %d: upgrade all servers first",
+			ErrProtocol, c.Kind(), need, have)
 	}
 	if err := n.disk.check(); err != nil {
 		return state.Result{}, err
@@ -73,7 +74,7 @@ func (n *Node) withTimeout(ctx context.Context) (context.Context, context.Cancel
 	if _, ok := ctx.Deadline(); ok {
 		return context.WithCancel(ctx)
 	}
-	return context.WithTimeout(ctx, n.config.ApplyTimeout)
+	return context.WithTimeout(ctx, applyTimeout)
 }
 
 // timeLeft limits the wait for Raft's queue. Raft takes zero as no limit, so it returns at least 1

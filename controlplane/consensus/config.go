@@ -10,6 +10,11 @@ import (
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
+const (
+	stallLimit   = 10 * time.Second // how long a write to the log may take before the server stops itself
+	applyTimeout = 10 * time.Second // limits Apply if the context has no deadline
+)
+
 // Layer accepts and dials Raft's connections.
 type Layer interface {
 	net.Listener
@@ -54,21 +59,15 @@ type Config struct {
 	// entries stay in the log for servers that are behind.
 	SnapshotThreshold, TrailingLogs uint64
 	SnapshotInterval                time.Duration
-	// StallLimit is how long a write to the log may take before the server stops itself.
-	StallLimit time.Duration
 	// If the free disk space is below both MinFreePercent and MinFreeBytes, new commands are
 	// refused. Both count, because five percent of a large disk is more than a log ever needs.
 	MinFreePercent float64
 	MinFreeBytes   uint64
-	// ApplyTimeout limits Apply if the context has no deadline.
-	ApplyTimeout time.Duration
 }
 
 func (c Config) withDefaults() Config {
 	c.HeartbeatTimeout = cmp.Or(c.HeartbeatTimeout, 750*time.Millisecond)
 	c.SnapshotInterval = cmp.Or(c.SnapshotInterval, 2*time.Minute)
-	c.StallLimit = cmp.Or(c.StallLimit, 10*time.Second)
-	c.ApplyTimeout = cmp.Or(c.ApplyTimeout, 10*time.Second)
 	c.SnapshotThreshold = cmp.Or(c.SnapshotThreshold, 8192)
 	c.TrailingLogs = cmp.Or(c.TrailingLogs, 10240)
 	c.MinFreePercent = cmp.Or(c.MinFreePercent, 5)

@@ -9,13 +9,8 @@ import (
 	"github.com/tunemesh/tunemesh/internal/failpoint"
 )
 
-// LeadershipChanges reports when this server starts to lead (true) and stops (false), alternately.
-// It reports true only after the state contains everything that earlier leaders committed. A slow
-// reader may miss a start together with its stop, but never the latest state. The channel must have
-// only one reader: WhileLeading or the caller.
-func (n *Node) LeadershipChanges() <-chan bool { return n.changes }
-
 // WhileLeading calls f whenever this server starts to lead, and cancels f's context when it stops.
+// By then the state has everything that earlier leaders committed. Only one goroutine may use it.
 // Calls never overlap. It returns after f has returned, when ctx ends or the node is closed.
 func (n *Node) WhileLeading(ctx context.Context, f func(ctx context.Context)) {
 	var running sync.WaitGroup
@@ -40,7 +35,7 @@ func (n *Node) WhileLeading(ctx context.Context, f func(ctx context.Context)) {
 	}
 }
 
-// leaderLoop turns Raft's notices into LeadershipChanges. Raft keeps only the latest notice, so two
+// leaderLoop turns Raft's notices into Node.changes. Raft keeps only the latest notice, so two
 // in a row can be the same. A second "leading" means that we lost the leadership in between and got
 // it back (see nomad#4749).
 func (n *Node) leaderLoop() {
@@ -67,7 +62,7 @@ func (n *Node) leaderLoop() {
 	}
 }
 
-// leadershipQueue contains the changes that the reader of LeadershipChanges has not received yet:
+// leadershipQueue contains the changes that WhileLeading has not received yet:
 // at most a stop and a start.
 type leadershipQueue struct {
 	received bool // the last change that the reader got
@@ -139,7 +134,7 @@ func (n *Node) announce() {
 	if n.config.HTTPAddress == "" {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), n.config.ApplyTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), applyTimeout)
 	defer cancel()
 	self := n.Self()
 	if have, err := n.store.Server(self.ID); err == nil {

@@ -26,10 +26,12 @@ type Node struct {
 	raftAddress string // as advertised
 	ready       readiness
 	disk        diskGuard
-	changes     chan bool
-	stop        chan struct{}
-	loops       sync.WaitGroup
-	closed      atomic.Bool
+	// changes says when this server starts to lead (true) and stops (false), alternately. A slow reader
+	// may miss a start together with its stop, but never the latest state.
+	changes chan bool
+	stop    chan struct{}
+	loops   sync.WaitGroup
+	closed  atomic.Bool
 }
 
 // Open starts a server with the state in its directory. It does not wait for a leader.
@@ -85,7 +87,7 @@ func (n *Node) open() (err error) {
 		}
 	}()
 	n.raftAddress = string(transport.LocalAddr())
-	guarded := &watchdog{Log: n.bolt, limit: c.StallLimit, fatal: n.fatal, beforeWrite: slowWrites()}
+	guarded := &watchdog{Log: n.bolt, limit: stallLimit, fatal: n.fatal, beforeWrite: slowWrites()}
 	if c.Bootstrap || len(c.Voters) > 0 {
 		if err := bootstrap(c, guarded, snapshots, transport, log); err != nil {
 			return err
