@@ -7,10 +7,8 @@ const (
 	MaxPut = 5 << 30
 	// MaxObject is the maximum size of an object.
 	MaxObject = 5 << 40
-	// MaxParts is the maximum number of parts. MinPart is the minimum size of every part except
-	// the last.
+	// MaxParts is the maximum number of parts.
 	MaxParts = 10_000
-	MinPart  = 5 << 20
 	// MaxPartLinks is the maximum number of presigned URLs per request.
 	MaxPartLinks = 100
 )

@@ -115,11 +115,4 @@ type Engine struct {
 }
 
 // HasEngine reports whether an engine is available on the node.
-func (c Capability) HasEngine(name string) bool {
-	for _, e := range c.Engines {
-		if e.Name == name && e.Available {
-			return true
-		}
-	}
-	return false
-}
+func (c Capability) HasEngine(name string) bool { return c.RunsEngine(name, false) }

@@ -216,28 +216,6 @@ func (p Pipeline) After(name string) []string {
 	return before
 }
 
-// Ancestors returns the names of all direct and indirect predecessors of a stage, in
-// topological order.
-func (p Pipeline) Ancestors(name string) []string {
-	wanted := map[string]bool{}
-	queue := p.After(name)
-	for len(queue) > 0 {
-		next := queue[0]
-		queue = queue[1:]
-		if !wanted[next] {
-			wanted[next] = true
-			queue = append(queue, p.After(next)...)
-		}
-	}
-	var out []string
-	for _, n := range p.TopologicalOrder() {
-		if wanted[n] {
-			out = append(out, n)
-		}
-	}
-	return out
-}
-
 // TopologicalOrder returns the stage names so that each comes after its predecessors, and
 // otherwise in the order of Stages (Kahn 1962). It returns nil if there is a cycle.
 func (p Pipeline) TopologicalOrder() []string {

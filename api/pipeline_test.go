@@ -28,9 +28,6 @@ func TestTheDefaultPipelineIsTheChainOfAllBuiltinStages(t *testing.T) {
 	if got := p.TopologicalOrder(); !slices.Equal(got, []string{"dataset", "validation", "preprocessing", "training", "evaluation", "export"}) {
 		t.Errorf("order %v", got)
 	}
-	if got := p.Ancestors("training"); !slices.Equal(got, []string{"dataset", "validation", "preprocessing"}) {
-		t.Errorf("ancestors of training: %v", got)
-	}
 }
 
 func TestErrorsInAPipelineNameTheField(t *testing.T) {

@@ -102,7 +102,7 @@ var ProblemTypes = []ProblemType{
 // Error returns the problem with all details and the hint, on several lines.
 func (p *Problem) Error() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s", p.Title)
+	b.WriteString(p.Title)
 	if p.Detail != "" {
 		fmt.Fprintf(&b, ": %s", p.Detail)
 	}

@@ -408,9 +408,10 @@ func TestAnUploadThatTheStoreLostStartsAgain(t *testing.T) {
 }
 
 func TestPartsFitTheLimitsOfS3(t *testing.T) {
+	const minPart = 5 << 20 // what S3 requires of every part but the last
 	for _, size := range []int64{transfer.PartsFrom, 5 << 30, 200 << 30, api.MaxObject} {
 		each := transfer.PartSize(size)
-		if n := (size + each - 1) / each; n > api.MaxParts || each < api.MinPart || each > api.MaxPut {
+		if n := (size + each - 1) / each; n > api.MaxParts || each < minPart || each > api.MaxPut {
 			t.Errorf("%d bytes: %d parts of %d", size, n, each)
 		}
 	}
