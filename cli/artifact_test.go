@@ -29,14 +29,14 @@ func tree(t *testing.T, dir string) string {
 func TestFetchArtifacts(t *testing.T) {
 	t.Run("a folder into a folder", func(t *testing.T) {
 		dir := t.TempDir()
-		r := cmdline{t: t, mesh: demoMesh()}.run("artifact", "get", jobID, "adapter/", "metrics.json", "-o", dir)
+		r := cmdline{t: t, mesh: meshWithFiles()}.run("artifact", "get", jobID, "adapter/", "metrics.json", "-o", dir)
 		if got := tree(t, dir); r.code != 0 || got != "adapter/adapter_config.json adapter/adapter_model.safetensors metrics.json" {
 			t.Errorf("exit code %d, %s; files: %s", r.code, r.err, got)
 		}
 	})
 	t.Run("one under a name of my own, not twice", func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "sub", "m.json")
-		l := cmdline{t: t, mesh: demoMesh()}
+		l := cmdline{t: t, mesh: meshWithFiles()}
 		if r := l.run("artifact", "get", jobID, "metrics.json", "-o", path); r.code != 0 {
 			t.Fatalf("exit code %d, %s", r.code, r.err)
 		}
@@ -49,13 +49,13 @@ func TestFetchArtifacts(t *testing.T) {
 	})
 	t.Run("what is not whole does not appear", func(t *testing.T) {
 		dir := t.TempDir()
-		r := cmdline{t: t, mesh: demoMesh()}.run("artifact", "get", jobID, "model-f16.gguf", "-o", dir+"/")
+		r := cmdline{t: t, mesh: meshWithFiles()}.run("artifact", "get", jobID, "model-f16.gguf", "-o", dir+"/")
 		if got := tree(t, dir); r.code == 0 || got != "" {
 			t.Errorf("exit code %d, files: %s", r.code, got)
 		}
 	})
 	t.Run("a full disk leaves nothing of what was fetched before", func(t *testing.T) {
-		m := demoMesh()
+		m := meshWithFiles()
 		m.full = "adapter/adapter_model.safetensors"
 		dir := t.TempDir()
 		r := cmdline{t: t, mesh: m}.run("artifact", "get", jobID, "metrics.json", "adapter", "-o", filepath.Join(dir, "new", "out"))
@@ -71,7 +71,7 @@ func TestFetchArtifacts(t *testing.T) {
 		}
 	})
 	t.Run("what was there stays when another cannot be fetched", func(t *testing.T) {
-		m := demoMesh()
+		m := meshWithFiles()
 		m.full = "adapter/adapter_model.safetensors"
 		dir := t.TempDir()
 		if err := os.WriteFile(filepath.Join(dir, "metrics.json"), []byte("mine"), 0o600); err != nil {
@@ -89,13 +89,13 @@ func TestFetchArtifacts(t *testing.T) {
 		if err := os.Mkdir(filepath.Join(dir, "metrics.json"), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if r := (cmdline{t: t, mesh: demoMesh()}).run("artifact", "get", jobID, "adapter", "metrics.json", "-o", dir, "--force"); r.code != app.ExitUsage || tree(t, dir) != "" {
+		if r := (cmdline{t: t, mesh: meshWithFiles()}).run("artifact", "get", jobID, "adapter", "metrics.json", "-o", dir, "--force"); r.code != app.ExitUsage || tree(t, dir) != "" {
 			t.Errorf("exit code %d, %s; files: %s", r.code, r.err, tree(t, dir))
 		}
 	})
 	t.Run("nothing is written outside the folder", func(t *testing.T) {
 		for _, name := range []string{"../evil", "/etc/evil", "a/../../evil"} {
-			m := demoMesh()
+			m := meshWithFiles()
 			m.artifacts[2].Name = name
 			m.bytes[name] = "evil"
 			dir := filepath.Join(t.TempDir(), "in")
@@ -111,7 +111,7 @@ func TestFetchArtifacts(t *testing.T) {
 		}
 	})
 	t.Run("the same name of two stages", func(t *testing.T) {
-		m := demoMesh()
+		m := meshWithFiles()
 		m.artifacts = append(m.artifacts, art("export", "metrics.json", "artifacts", 3))
 		dir := t.TempDir()
 		if r := (cmdline{t: t, mesh: m}).run("artifact", "get", jobID, "metrics.json", "-o", dir); r.code != app.ExitUsage || !strings.Contains(r.err, "--stage") {
@@ -128,7 +128,7 @@ func TestFetchArtifacts(t *testing.T) {
 		"cannot write 2 artifacts":     {jobID, "adapter", "-o", "-"},
 		"the job has no artifact nope": {jobID, "nope"},
 	} {
-		if r := (cmdline{t: t, mesh: demoMesh()}).run(append([]string{"artifact", "get"}, args...)...); r.code == 0 || !strings.Contains(r.err, want) {
+		if r := (cmdline{t: t, mesh: meshWithFiles()}).run(append([]string{"artifact", "get"}, args...)...); r.code == 0 || !strings.Contains(r.err, want) {
 			t.Errorf("%v: exit code %d, %q; want %q", args, r.code, r.err, want)
 		}
 	}

@@ -117,7 +117,7 @@ func TestOneQuestion(t *testing.T) {
 func stored(m *fakeMesh, names ...string) (files []api.Artifact) {
 	for _, name := range names {
 		m.bytes[name] = name
-		files = append(files, api.Artifact{Name: name, Size: int64(len(name)), SHA256: name})
+		files = append(files, api.Artifact{Name: name, Size: int64(len(name)), SHA256: sha(name)})
 	}
 	return files
 }
@@ -127,8 +127,7 @@ func TestTheTunedModelOfAJobAnswers(t *testing.T) {
 	m, cache := demoMesh(), t.TempDir()
 	m.objects = map[string][]api.Artifact{"files of tunemesh-mini": stored(m, "config.json", "model.safetensors")}
 	m.artifacts = nil
-	for _, f := range stored(m, "adapter_config.json", "adapter_model.safetensors") {
-		f.Name = "adapter/" + f.Name
+	for _, f := range stored(m, "adapter/adapter_config.json", "adapter/adapter_model.safetensors") {
 		m.artifacts = append(m.artifacts, api.StageArtifact{Stage: "training", Artifact: f})
 	}
 	for _, name := range []string{jobID, "support tickets", "sup"} {
@@ -148,8 +147,7 @@ func TestAReplacedBaseModelIsNotUsed(t *testing.T) {
 	m := demoMesh()
 	m.objects = map[string][]api.Artifact{"files of tunemesh-mini": stored(m, "model.safetensors")}
 	m.artifacts = []api.StageArtifact{{Stage: "training", Artifact: stored(m, "adapter/adapter_config.json")[0]}, {Stage: "export", Artifact: stored(m, "model_card.json")[0]}}
-	m.bytes["adapter_config.json"] = "adapter/adapter_config.json"
-	for sum, code := range map[string]int{"model.safetensors": 0, "another": app.ExitRefused} {
+	for sum, code := range map[string]int{sha("model.safetensors"): 0, "another": app.ExitRefused} {
 		m.bytes["model_card.json"] = `{"base_model":{"weights_sha256":"` + sum + `"}}`
 		r := cmdline{t: t, mesh: m}.run("chat", jobID, "hi", "--cache-dir", t.TempDir())
 		if r.code != code || code != 0 && !strings.Contains(r.err, "the base model tunemesh-mini was replaced after job "+jobID) {

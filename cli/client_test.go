@@ -1,8 +1,6 @@
 package cli_test
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -12,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/tunemesh/tunemesh/api"
@@ -21,81 +18,23 @@ import (
 	"github.com/tunemesh/tunemesh/test/freeport"
 )
 
-// server is a fake control plane for the real client. It requires the token "secret".
+// server serves a mesh over the network. It requires the token "secret".
 func server(t *testing.T, m *fakeMesh) *httptest.Server {
 	t.Helper()
-	mux := http.NewServeMux()
-	answer := func(w http.ResponseWriter, v any, err error) {
-		if err != nil {
-			w.Header().Set("Content-Type", "application/problem+json")
-			w.WriteHeader(404)
-			_ = json.NewEncoder(w).Encode(notFound)
-			return
-		}
-		_ = json.NewEncoder(w).Encode(v)
-	}
-	list := func(w http.ResponseWriter, v any) { answer(w, map[string]any{"items": v}, nil) }
-	mux.HandleFunc("GET /readyz", func(http.ResponseWriter, *http.Request) {})
-	mux.HandleFunc("GET /api/v1/version", func(w http.ResponseWriter, r *http.Request) { v, err := m.Version(r.Context()); answer(w, v, err) })
-	mux.HandleFunc("GET /api/v1/jobs", func(w http.ResponseWriter, r *http.Request) { v, _ := m.Jobs(r.Context()); list(w, v) })
-	mux.HandleFunc("GET /api/v1/jobs/{id}", func(w http.ResponseWriter, r *http.Request) {
-		v, err := m.Job(r.Context(), r.PathValue("id"))
-		answer(w, v, err)
-	})
-	mux.HandleFunc("POST /api/v1/jobs", func(w http.ResponseWriter, r *http.Request) {
-		var s api.JobSpec
-		_ = json.NewDecoder(r.Body).Decode(&s)
-		if s.Priority == 13 {
-			w.WriteHeader(422)
-			_ = json.NewEncoder(w).Encode(api.Problem{Type: api.ProblemInvalid, Title: "the job is not valid", Errors: []api.FieldError{{Field: "config.training.rank", Message: "is 0, want 1 to 1024"}}, Hint: "docs/config.md lists the fields"})
-			return
-		}
-		v, err := m.SubmitJob(r.Context(), s)
-		answer(w, v, err)
-	})
-	mux.HandleFunc("POST /api/v1/datasets", func(w http.ResponseWriter, r *http.Request) {
-		v, err := m.UploadDataset(r.Context(), r.URL.Query().Get("name"), r.Body, r.ContentLength)
-		answer(w, v, err)
-	})
-	var broken atomic.Bool
-	mux.HandleFunc("GET /api/v1/jobs/{id}/events", func(w http.ResponseWriter, r *http.Request) {
-		var after uint64
-		_, _ = fmt.Sscan(r.Header.Get("Last-Event-ID"), &after)
-		w.Header().Set("Content-Type", "text/event-stream")
-		for _, e := range m.events {
-			if e.Seq <= after {
-				continue
-			}
-			data, _ := json.Marshal(e)
-			fmt.Fprintf(w, "id: %d\nevent: event\ndata: %s\n\n", e.Seq, data)
-			if e.Seq == 7 && broken.CompareAndSwap(false, true) {
-				return // the connection breaks once in the middle
-			}
-		}
-		fmt.Fprint(w, "event: end\ndata: {}\n\n")
-	})
-	var base string
-	mux.HandleFunc("GET /api/v1/jobs/{id}/artifacts", func(w http.ResponseWriter, r *http.Request) {
-		all, _ := m.Artifacts(r.Context(), "")
-		for i, a := range all {
-			sum := sha256.Sum256([]byte(m.bytes[a.Name]))
-			all[i].URL, all[i].Size, all[i].SHA256 = base+"/store/"+a.Name, int64(len(m.bytes[a.Name])), hex.EncodeToString(sum[:])
-		}
-		list(w, all)
-	})
-	mux.HandleFunc("GET /store/{name...}", func(w http.ResponseWriter, r *http.Request) {
-		_, _ = io.WriteString(w, m.bytes[r.PathValue("name")])
-	})
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		open := r.URL.Path == "/readyz" || r.URL.Path == "/api/v1/version" || strings.HasPrefix(r.URL.Path, "/store/")
+		open := slices.Contains([]string{"/readyz", "/api/v1/version", "/store"}, r.URL.Path)
 		if !open && r.Header.Get("Authorization") != "Bearer secret" {
 			w.WriteHeader(401)
 			_ = json.NewEncoder(w).Encode(api.Problem{Title: "unauthorized", Type: api.ProblemUnauthorized})
 			return
 		}
-		mux.ServeHTTP(w, r)
+		response, err := m.RoundTrip(r)
+		if err != nil {
+			panic(http.ErrAbortHandler)
+		}
+		w.WriteHeader(response.StatusCode)
+		_, _ = io.Copy(w, response.Body)
 	}))
-	base = s.URL
 	t.Cleanup(func() {
 		s.CloseClientConnections()
 		s.Close()
@@ -103,11 +42,12 @@ func server(t *testing.T, m *fakeMesh) *httptest.Server {
 	return s
 }
 
-// real returns a command line with the real client.
+// real returns a command line that uses the network.
 func real(t *testing.T, env map[string]string) cmdline { return cmdline{t: t, env: env} }
 
 func TestTheRealClientWorksFromUploadToSummary(t *testing.T) {
-	m := demoMesh()
+	m := meshWithFiles()
+	m.breakAfter = 7
 	s := server(t, m)
 	env := map[string]string{"TUNEMESH_SERVER": s.URL, "TUNEMESH_TOKEN": "secret"}
 	r := real(t, env).run("job", "submit", "--dataset", file(t, "t.csv", "text,label\na,b\n"), "--watch")
@@ -119,6 +59,7 @@ func TestTheRealClientWorksFromUploadToSummary(t *testing.T) {
 			t.Errorf("lacks %q:\n%s", want, r.out)
 		}
 	}
+	m.breakAfter = 7
 	if r := real(t, env).run("job", "logs", jobID, "--json"); strings.Count(r.out, "\n") != len(m.events) {
 		t.Errorf("%d lines of %d events after a broken connection", strings.Count(r.out, "\n"), len(m.events))
 	}
@@ -144,9 +85,14 @@ func TestAFailedJobShowsItsVerdictToo(t *testing.T) {
 }
 
 func TestProblemsOfTheServerArePrintedWithTheirFields(t *testing.T) {
-	s := server(t, demoMesh())
+	m := demoMesh()
+	m.submitError = &api.Problem{
+		Type: api.ProblemInvalid, Status: 422, Title: "the job is not valid", Hint: "docs/config.md lists the fields",
+		Errors: []api.FieldError{{Field: "config.training.rank", Message: "is 0, want 1 to 1024"}},
+	}
+	s := server(t, m)
 	env := map[string]string{"TUNEMESH_SERVER": s.URL, "TUNEMESH_TOKEN": "secret"}
-	r := real(t, env).run("job", "submit", "--dataset", someDataset, "--priority", "13")
+	r := real(t, env).run("job", "submit", "--dataset", someDataset)
 	want := "Error: the job is not valid\n  config.training.rank: is 0, want 1 to 1024\nHint: docs/config.md lists the fields\n"
 	if r.code != app.ExitRefused || r.err != want {
 		t.Errorf("exit code %d, got\n%swant\n%s", r.code, r.err, want)
@@ -303,7 +249,7 @@ func TestContextFile(t *testing.T) {
 }
 
 func TestCompletion(t *testing.T) {
-	s := server(t, demoMesh())
+	s := server(t, meshWithFiles())
 	env := map[string]string{"TUNEMESH_SERVER": s.URL, "TUNEMESH_TOKEN": "secret"}
 	for _, c := range []struct {
 		args []string

@@ -44,7 +44,7 @@ func TestAModelIsDownloaded(t *testing.T) {
 // The name of a file cannot lead outside the folder.
 func TestAModelStaysInItsFolder(t *testing.T) {
 	m, dir := demoMesh(), t.TempDir()
-	m.objects = map[string][]api.Artifact{"files of mini": stored(m, "../config.json")}
+	m.objects = map[string][]api.Artifact{"files of tunemesh-mini": stored(m, "../config.json")}
 	if r := (cmdline{t: t, mesh: m}).run("model", "get", "tune", filepath.Join(dir, "mini")); r.code != app.ExitRefused || tree(t, dir) != "" {
 		t.Errorf("exit code %d, %s, files %s", r.code, r.err, tree(t, dir))
 	}

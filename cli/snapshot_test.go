@@ -1,8 +1,6 @@
 package cli_test
 
 import (
-	"context"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,37 +10,33 @@ import (
 	"github.com/tunemesh/tunemesh/api/snapshot"
 )
 
-// savingMesh returns a snapshot.
-type savingMesh struct {
-	*fakeMesh
-	cut bool
-}
-
-func (m savingMesh) SaveSnapshot(_ context.Context, _ bool, w io.Writer) error {
-	out, err := snapshot.NewWriter(w, snapshot.Header{Index: 7, Server: "s1", NotIncluded: []string{"objects"}})
-	if err != nil || m.cut {
-		return err
+func emptySnapshot(t *testing.T) string {
+	t.Helper()
+	var b strings.Builder
+	w, err := snapshot.NewWriter(&b, snapshot.Header{Index: 7, Server: "s1", NotIncluded: []string{"objects"}})
+	if err != nil || w.Close() != nil {
+		t.Fatal("cannot write a snapshot: ", err)
 	}
-	return out.Close()
+	return b.String()
 }
 
-func (m savingMesh) PreviewRestore(context.Context, io.ReadSeeker, bool) (api.RestorePreview, error) {
-	return api.RestorePreview{Tokens: []api.Token{{ID: "q7f3k2m5x4ab", Name: "anna", Role: api.RoleUser}}, Nodes: 2}, nil
-}
-
-func (m savingMesh) RestoreSnapshot(context.Context, io.ReadSeeker, bool) (snapshot.Summary, error) {
-	return snapshot.Summary{}, nil
+// savingMesh returns a mesh whose snapshot has these bytes.
+func savingMesh(saved string) *fakeMesh {
+	return &fakeMesh{own: routes{
+		"GET /api/v1/snapshot":          strings.NewReader(saved),
+		"POST /api/v1/snapshot/restore": api.RestorePreview{Tokens: []api.Token{{ID: "q7f3k2m5x4ab", Name: "anna", Role: api.RoleUser}}, Nodes: 2},
+	}}
 }
 
 // A restore names the people who get access again, and asks.
 func TestARestoreAsksBeforeTokensBecomeValidAgain(t *testing.T) {
-	path := file(t, "monday.snapshot", "x")
+	path := file(t, "monday.snapshot", emptySnapshot(t))
 	for _, c := range []struct {
 		answer   string
 		args     []string
 		restored bool
 	}{{"", nil, false}, {"n\n", nil, false}, {"y\n", nil, true}, {"", []string{"--yes"}, true}} {
-		r := cmdline{t: t, mesh: savingMesh{fakeMesh: demoMesh()}, stdin: strings.NewReader(c.answer)}.run(append([]string{"snapshot", "restore", path}, c.args...)...)
+		r := cmdline{t: t, mesh: savingMesh(emptySnapshot(t)), stdin: strings.NewReader(c.answer)}.run(append([]string{"snapshot", "restore", path}, c.args...)...)
 		if restored := strings.Contains(r.out, "Restored"); restored != c.restored || restored != (r.code == 0) {
 			t.Errorf("answer %q, %v: exit code %d\n%s%s", c.answer, c.args, r.code, r.out, r.err)
 		}
@@ -60,16 +54,16 @@ func TestOnlyItsOwnerCanReadASnapshot(t *testing.T) {
 	if err := os.WriteFile(path, []byte("old"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if r := (cmdline{t: t, mesh: savingMesh{fakeMesh: demoMesh()}}).run("snapshot", "save", path); r.code == 0 {
+	if r := (cmdline{t: t, mesh: savingMesh(emptySnapshot(t))}).run("snapshot", "save", path); r.code == 0 {
 		t.Error("a file was overwritten without --force")
 	}
-	if r := (cmdline{t: t, mesh: savingMesh{demoMesh(), true}}).run("snapshot", "save", path, "--force"); r.code == 0 {
+	if r := (cmdline{t: t, mesh: savingMesh(emptySnapshot(t)[:20])}).run("snapshot", "save", path, "--force"); r.code == 0 {
 		t.Error("half a snapshot was saved")
 	}
 	if data, _ := os.ReadFile(path); string(data) != "old" {
 		t.Error("half a snapshot has taken the file's place")
 	}
-	r := cmdline{t: t, mesh: savingMesh{fakeMesh: demoMesh()}}.run("snapshot", "save", path, "--force")
+	r := cmdline{t: t, mesh: savingMesh(emptySnapshot(t))}.run("snapshot", "save", path, "--force")
 	if r.code != 0 {
 		t.Fatal(r.err)
 	}

@@ -1,7 +1,6 @@
 package cli_test
 
 import (
-	"context"
 	"encoding/json"
 	"reflect"
 	"strings"
@@ -11,8 +10,8 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 )
 
-// Status is that of a cluster with one server down.
-func (m *fakeMesh) Status(context.Context) (api.Status, error) {
+// demoStatus is that of a cluster with one server down.
+func demoStatus() api.Status {
 	until := noon.Add(70 * 24 * time.Hour)
 	disk := &api.Disk{Path: "/var/lib/tunemesh/controlplane", FreeBytes: 412e9, TotalBytes: 500e9}
 	server := func(name string) api.ServerStatus {
@@ -35,7 +34,7 @@ func (m *fakeMesh) Status(context.Context) (api.Status, error) {
 			Last:     &api.Backup{Name: "20261124T020000Z", TakenAt: ago(10 * time.Hour), Bytes: 1_400_000, Places: []string{api.BackupInBucket, api.BackupInFolder}},
 		},
 		Attention: []api.Attention{{Problem: "server s3 does not answer: connection refused", Do: "start it again; if it is gone for good: tunemesh cluster remove s3", Page: "docs/runbook.md#server-down"}},
-	}, nil
+	}
 }
 
 func TestTheStatusFitsOnOneScreen(t *testing.T) {
@@ -53,7 +52,7 @@ func TestTheStatusAsJSONIsThatOfTheAPI(t *testing.T) {
 	if err := d.Decode(&got); err != nil {
 		t.Fatalf("%v in %s", err, r.out)
 	}
-	if want, _ := demoMesh().Status(t.Context()); !reflect.DeepEqual(got, want) {
+	if want := demoStatus(); !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v, want %+v", got, want)
 	}
 	for _, field := range []string{`"leader": "s1"`, `"attention": [`, `"problem": "server s3 does not answer`, `"free_bytes": 412000000000`} {

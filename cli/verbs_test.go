@@ -87,7 +87,11 @@ var codes = map[string]int{
 func TestOutputOfEveryVerb(t *testing.T) {
 	for name, args := range lines {
 		t.Run(name, func(t *testing.T) {
-			r := cmdline{t: t, mesh: demoMesh()}.run(args...)
+			m := demoMesh()
+			if name == "artifact-get" {
+				m = meshWithFiles()
+			}
+			r := cmdline{t: t, mesh: m}.run(args...)
 			if r.code != codes[name] {
 				t.Errorf("exit code %d, want %d", r.code, codes[name])
 			}

@@ -1,8 +1,7 @@
 package cli_test
 
 import (
-	"context"
-	"errors"
+	"net/http"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -11,24 +10,16 @@ import (
 	"github.com/tunemesh/tunemesh/cli/app"
 )
 
-// serverOf is one server. It records the token that it got.
-type serverOf struct {
-	*fakeMesh
-	to app.Context
-}
-
-func (s serverOf) Version(context.Context) (api.Version, error) {
-	if strings.Contains(s.to.Server, "down") {
-		return api.Version{}, errors.New("no answer")
-	}
-	return api.Version{Version: "of-" + s.to.Server, Protocol: 1}, nil
-}
-
 // version once asked only the first of several servers, so that a forgotten one went unnoticed.
 func TestVersionAsksEveryServer(t *testing.T) {
-	l := cmdline{t: t, env: map[string]string{}, connect: func(to app.Context) (app.Mesh, error) { return serverOf{demoMesh(), to}, nil }}
+	l := cmdline{t: t, mesh: &fakeMesh{own: routes{"GET /api/v1/version": func(r *http.Request) any {
+		if r.Host == "down" {
+			return refused
+		}
+		return api.Version{Version: "of-http://" + r.Host, Protocol: 1}
+	}}}}
 	r := l.run("version", "--server", "http://a,http://down,http://c")
-	for _, want := range []string{"of-http://a", "http://down: no answer", "of-http://c"} {
+	for _, want := range []string{"of-http://a", "no server answers at http://down", "of-http://c"} {
 		if !strings.Contains(r.out, want) {
 			t.Errorf("lacks %q:\n%s", want, r.out)
 		}
@@ -42,7 +33,7 @@ func TestALoginWorksForAllServersOfTheCluster(t *testing.T) {
 	dir := t.TempDir()
 	pinned := "M1" + strings.Repeat("ab", 32) + "::admin:id_secret"
 	for _, c := range []struct{ saved, server, want string }{
-		{pinned, "https://other", pinned},
+		{pinned, "https://other", "tm_id_secret"},
 		{pinned, "http://other", ""}, // it cannot prove who it is
 		{"tm_id_secret", "https://other", ""},
 	} {
@@ -50,7 +41,10 @@ func TestALoginWorksForAllServersOfTheCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		var got app.Context
-		l := cmdline{t: t, env: map[string]string{"XDG_CONFIG_HOME": dir}, connect: func(to app.Context) (app.Mesh, error) { got = to; return demoMesh(), nil }}
+		l := cmdline{t: t, env: map[string]string{"XDG_CONFIG_HOME": dir}, mesh: &fakeMesh{own: routes{"GET /api/v1/jobs": func(r *http.Request) any {
+			got.Server, got.Token = r.URL.Scheme+"://"+r.Host, strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
+			return []api.JobSummary{}
+		}}}}
 		if r := l.run("job", "list", "--server", c.server); r.code != 0 || got.Token != c.want || got.Server != c.server {
 			t.Errorf("%s: exit code %d, the token %q was used for %s, want %q", c.server, r.code, got.Token, got.Server, c.want)
 		}

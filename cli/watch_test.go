@@ -5,7 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"net/url"
+	"net"
 	"os"
 	"strings"
 	"sync"
@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 	}))
 }
 
-var refused = &url.Error{Op: "Get", URL: "http://mesh.test/api/v1/jobs", Err: syscall.ECONNREFUSED}
+var refused = &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
 
 // safeBuffer is a buffer for concurrent use.
 type safeBuffer struct {
@@ -69,7 +69,7 @@ func TestWatchReturnsTheFinalStateOfTheJob(t *testing.T) {
 		return nil
 	}
 	var out safeBuffer
-	job, err := watch.Job(t.Context(), m, jobID, fast(&out))
+	job, err := watch.Job(t.Context(), m.client(), jobID, fast(&out))
 	if err != nil || job.State != api.JobSucceeded {
 		t.Fatalf("%v, %v", job.State, err)
 	}
@@ -93,7 +93,7 @@ func TestWatchWaitsForServersThatGoAway(t *testing.T) {
 		return nil
 	}
 	var out safeBuffer
-	job, err := watch.Job(t.Context(), m, jobID, fast(&out))
+	job, err := watch.Job(t.Context(), m.client(), jobID, fast(&out))
 	if err != nil || job.State != api.JobSucceeded {
 		t.Fatalf("%v, %v", job.State, err)
 	}
@@ -113,7 +113,7 @@ func TestWatchGivesUpWhereTheServerRefuses(t *testing.T) {
 		return nil
 	}
 	var out safeBuffer
-	_, err := watch.Job(t.Context(), m, jobID, fast(&out))
+	_, err := watch.Job(t.Context(), m.client(), jobID, fast(&out))
 	var p *api.Problem
 	if !errors.As(err, &p) || p.Status != 401 {
 		t.Errorf("got %v", err)
@@ -135,7 +135,7 @@ func TestWatchingContinuesWhenAJobIsResumed(t *testing.T) {
 		return nil
 	}
 	var out safeBuffer
-	if job, err := watch.Job(t.Context(), m, jobID, fast(&out)); err != nil || job.State != api.JobSucceeded {
+	if job, err := watch.Job(t.Context(), m.client(), jobID, fast(&out)); err != nil || job.State != api.JobSucceeded {
 		t.Errorf("%v, %v", job.State, err)
 	}
 }
@@ -173,7 +173,7 @@ func TestWatchInATerminalDrawsInPlace(t *testing.T) {
 		o := fast(&out)
 		o.Poll = 20 * time.Millisecond
 		o.Screen = &app.Screen{Terminal: true, Width: 80, Height: 24}
-		if _, err := watch.Job(t.Context(), m, jobID, o); err != nil {
+		if _, err := watch.Job(t.Context(), m.client(), jobID, o); err != nil {
 			t.Fatal(err)
 		}
 		got := out.String()

@@ -1,8 +1,8 @@
 package cli_test
 
 import (
-	"context"
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -18,31 +18,17 @@ func vision() api.WorkspaceInfo {
 	}
 }
 
-func (f *fakeMesh) Workspaces(context.Context) ([]api.WorkspaceInfo, error) {
-	return []api.WorkspaceInfo{{Name: "default", Role: api.MemberViewer}, vision()}, nil
-}
-func (f *fakeMesh) Workspace(context.Context, string) (api.WorkspaceInfo, error) {
-	return vision(), nil
-}
-func (f *fakeMesh) CreateWorkspace(_ context.Context, r api.WorkspaceRequest) (api.WorkspaceInfo, error) {
-	return api.WorkspaceInfo{Name: r.Name, Quota: r.Quota}, nil
-}
-func (f *fakeMesh) DeleteWorkspace(context.Context, string) error { return notFound }
-func (f *fakeMesh) ChangeQuota(_ context.Context, _ string, q api.QuotaChange) (api.WorkspaceInfo, error) {
-	w := vision()
-	if q.StorageBytes != nil {
-		w.Quota.StorageBytes = *q.StorageBytes
+func workspaceRoutes() routes {
+	return routes{
+		"GET /api/v1/workspaces":        []api.WorkspaceInfo{{Name: "default", Role: api.MemberViewer}, vision()},
+		"GET /api/v1/workspaces/vision": vision(),
+		"POST /api/v1/workspaces":       func(r *http.Request) any { return api.WorkspaceInfo{Name: body[api.WorkspaceRequest](r).Name} },
+		"PATCH /api/v1/workspaces/vision/quota": func(r *http.Request) any {
+			w := vision()
+			w.Quota.StorageBytes = *body[api.QuotaChange](r).StorageBytes
+			return w
+		},
 	}
-	return w, nil
-}
-func (f *fakeMesh) SetMember(context.Context, string, string, api.MemberRole) (api.WorkspaceInfo, error) {
-	return vision(), nil
-}
-func (f *fakeMesh) RemoveMember(context.Context, string, string) (api.WorkspaceInfo, error) {
-	return vision(), nil
-}
-func (f *fakeMesh) LimitNode(_ context.Context, id string, workspaces []string) (api.Node, error) {
-	return api.Node{ID: id, Name: "ws-anna", Workspaces: workspaces}, nil
 }
 
 func TestSizesOfAQuota(t *testing.T) {

@@ -21,10 +21,7 @@ func loginAccount(c *app.Call, target *app.Context, f loginFlags, marks deviceMa
 	if err != nil {
 		return "", err
 	}
-	m := client.New(client.Config{
-		Servers: target.Servers(), CA: ca, HTTP: c.HTTP, Retries: -1, UserAgent: "tunemesh-cli/" + c.Version.Version,
-		Device: marks.of(target.Servers()),
-	})
+	m := c.Client(client.Config{Servers: target.Servers(), CA: ca, Retries: -1, Device: marks.of(target.Servers())})
 	name := "tunemesh"
 	if host, err := os.Hostname(); err == nil {
 		name += " on " + host
@@ -133,7 +130,7 @@ func logOut(c *app.Call) error {
 	login := saved.All()[i]
 	if login.Refresh != "" {
 		old, _ := api.ParseToken(login.Token)
-		m := client.New(client.Config{Servers: login.Servers(), CA: old.CA, HTTP: c.HTTP, Retries: -1, UserAgent: "tunemesh-cli/" + c.Version.Version})
+		m := c.Client(client.Config{Servers: login.Servers(), CA: old.CA, Retries: -1})
 		err = m.Logout(c.Ctx, login.Refresh)
 	}
 	rest := app.Logins{Others: saved.Without(login)}

@@ -82,9 +82,7 @@ func logIn(c *app.Call, f loginFlags) error {
 	if err != nil {
 		return err
 	}
-	if c.Mesh, err = c.Connect(target, -1); err != nil {
-		return err
-	}
+	c.Mesh = c.Connect(target, -1)
 	if _, err := c.Mesh.Jobs(c.Ctx); err != nil { // unlike Version, this needs a token
 		return err
 	}
@@ -108,34 +106,27 @@ func logIn(c *app.Call, f loginFlags) error {
 
 // loggedInAs says who has logged in.
 func loggedInAs(c *app.Call) string {
-	if m, ok := c.Mesh.(app.AccountMesh); ok {
-		if who, err := m.Session(c.Ctx); err == nil && who.Name != "" {
-			return " as " + app.Clip(who.Name)
-		}
+	if who, err := c.Mesh.Session(c.Ctx); err == nil && who.Name != "" {
+		return " as " + app.Clip(who.Name)
 	}
 	return ""
 }
 
 // works reports whether a saved login is still valid.
 func works(c *app.Call, target app.Context) bool {
-	m, err := c.Connect(target, -1)
-	if err != nil {
-		return false
-	}
-	_, err = m.Jobs(c.Ctx)
+	_, err := c.Connect(target, -1).Jobs(c.Ctx)
 	return err == nil || app.IsUnreachable(err)
 }
 
 // otherServers returns the other servers of the cluster, so that commands work while one of them is
 // down. They get the token only if their certificates prove that they belong to the same cluster.
 func otherServers(c *app.Call, target app.Context) []string {
-	m, ok := c.Mesh.(app.ClusterMesh)
 	token, err := api.ParseToken(target.Token)
-	if !ok || err != nil || len(token.CA) == 0 {
+	if err != nil || len(token.CA) == 0 {
 		return nil
 	}
 	var out []string
-	peers, _ := m.Peers(c.Ctx) // the login is useful without them
+	peers, _ := c.Mesh.Peers(c.Ctx) // the login is useful without them
 	for _, p := range peers {
 		if strings.HasPrefix(p.URL, "https://") && !slices.Contains(target.Servers(), p.URL) {
 			out = append(out, p.URL)

@@ -22,8 +22,8 @@ With --json: {"url", "code", "expires_at"}.`,
 		Example: `  tunemesh open
   tunemesh open --print`,
 		Args: app.NoArgs,
-		RunE: a.OnCluster(func(c *app.Call, mesh app.ClusterMesh) error {
-			code, err := mesh.CreateSignInCode(c.Ctx)
+		RunE: a.Online(func(c *app.Call) error {
+			code, err := c.Mesh.CreateSignInCode(c.Ctx)
 			if err != nil {
 				return err
 			}

@@ -64,9 +64,9 @@ With --json: api.TokenReply, with the printed command as "command".`,
   tunemesh token create --role server --uses 1
   tunemesh token create --role user --name nightly-training --workspace vision`,
 		Args: app.NoArgs,
-		RunE: a.OnCluster(func(c *app.Call, m app.ClusterMesh) error {
+		RunE: a.Online(func(c *app.Call) error {
 			r.Role = api.Role(role)
-			reply, err := m.CreateToken(c.Ctx, r)
+			reply, err := c.Mesh.CreateToken(c.Ctx, r)
 			if err != nil {
 				return err
 			}
@@ -180,8 +180,8 @@ func tokenList(a *app.App) *cobra.Command {
 		Long:    "List the tokens, newest first. Secrets are not shown: only their hashes are stored.\nWith --json: an array of api.Token.",
 		Example: `  tunemesh token list`,
 		Args:    app.NoArgs,
-		RunE: a.OnCluster(func(c *app.Call, m app.ClusterMesh) error {
-			list, err := m.Tokens(c.Ctx)
+		RunE: a.Online(func(c *app.Call) error {
+			list, err := c.Mesh.Tokens(c.Ctx)
 			return app.Listing[api.Token]{
 				Columns: []table.Column{{Title: "ID"}, {Title: "NAME", Shrink: 8}, {Title: "ROLE"}, {Title: "USED", Right: true}, {Title: "EXPIRES"}, {Title: "AGE", Right: true}},
 				Row: func(token api.Token) []string {
@@ -210,8 +210,8 @@ func tokenRevoke(a *app.App) *cobra.Command {
 			"Nodes that joined with it remain; see tunemesh node reject and tunemesh node remove.\nWith --json: {\"revoked\": ID}.",
 		Example: `  tunemesh token revoke q7f3k2m5x4ab`,
 		Args:    app.ExactArgs("ID"),
-		RunE: a.OnCluster(func(c *app.Call, m app.ClusterMesh) error {
-			if err := m.RevokeToken(c.Ctx, c.Args[0]); err != nil {
+		RunE: a.Online(func(c *app.Call) error {
+			if err := c.Mesh.RevokeToken(c.Ctx, c.Args[0]); err != nil {
 				return err
 			}
 			if c.JSON {

@@ -44,7 +44,7 @@ With --json: api.UserReply, with the link as "link".`,
   tunemesh user invite ben@example.org --workspace vision:viewer
   tunemesh user invite --admin`,
 		Args: app.AtMost(1),
-		RunE: a.OnAccounts(func(c *app.Call, m app.AccountMesh) error {
+		RunE: a.Online(func(c *app.Call) error {
 			for _, w := range workspaces {
 				name, role, _ := strings.Cut(w, ":")
 				if role == "" {
@@ -55,7 +55,7 @@ With --json: api.UserReply, with the link as "link".`,
 			if len(c.Args) == 1 {
 				r.Email = c.Args[0]
 			}
-			out, err := invite(c, m, r)
+			out, err := invite(c, r)
 			if err != nil {
 				return err
 			}
@@ -82,21 +82,21 @@ With --json: api.UserReply, with the link as "link".`,
 }
 
 // invite creates an account, or a new invitation for one that exists.
-func invite(c *app.Call, m app.AccountMesh, r api.UserRequest) (api.UserReply, error) {
+func invite(c *app.Call, r api.UserRequest) (api.UserReply, error) {
 	if r.Email != "" {
-		have, err := m.User(c.Ctx, r.Email)
+		have, err := c.Mesh.User(c.Ctx, r.Email)
 		if err == nil {
 			if r.Admin && !have.Admin || r.Memberships != nil {
 				return api.UserReply{}, app.Invalid("change it with `tunemesh user edit`, then repeat this without other flags", "%s already has an account", app.Clip(r.Email))
 			}
-			invitation, err := m.InviteUser(c.Ctx, have.ID)
+			invitation, err := c.Mesh.InviteUser(c.Ctx, have.ID)
 			return api.UserReply{User: have, Invitation: &invitation}, err
 		}
 		if !client.IsNotFound(err) {
 			return api.UserReply{}, err
 		}
 	}
-	out, err := m.CreateUser(c.Ctx, r, "")
+	out, err := c.Mesh.CreateUser(c.Ctx, r, "")
 	if err == nil && out.Invitation == nil {
 		err = errors.New("the server has made no invitation")
 	}
@@ -110,8 +110,8 @@ func userList(a *app.App) *cobra.Command {
 		Long:    "List the accounts.\nWith --json: an array of api.User.",
 		Example: `  tunemesh user list`,
 		Args:    app.NoArgs,
-		RunE: a.OnAccounts(func(c *app.Call, m app.AccountMesh) error {
-			list, err := m.Users(c.Ctx)
+		RunE: a.Online(func(c *app.Call) error {
+			list, err := c.Mesh.Users(c.Ctx)
 			return app.Listing[api.User]{
 				Columns: []table.Column{{Title: "EMAIL", Shrink: 12}, {Title: "NAME", Shrink: 8}, {Title: "ROLE"}, {Title: "STATUS"}, {Title: "LAST SIGN-IN", Right: true}},
 				Row: func(u api.User) []string {
@@ -154,13 +154,13 @@ func userShow(a *app.App) *cobra.Command {
 		Long:    "Show an account, by default your own with its workspaces and sessions.\nWith --json: api.User, or api.Profile for your own.",
 		Example: "  tunemesh user show\n  tunemesh user show anna@example.org",
 		Args:    app.AtMost(1),
-		RunE: a.OnAccounts(func(c *app.Call, m app.AccountMesh) error {
+		RunE: a.Online(func(c *app.Call) error {
 			var p api.Profile
 			var err error
 			if len(c.Args) == 1 {
-				p.User, err = m.User(c.Ctx, c.Args[0])
+				p.User, err = c.Mesh.User(c.Ctx, c.Args[0])
 			} else {
-				p, err = m.Profile(c.Ctx)
+				p, err = c.Mesh.Profile(c.Ctx)
 			}
 			switch {
 			case err != nil:
@@ -210,12 +210,12 @@ func userChange(a *app.App, c *cobra.Command, change func(*app.Call) (api.UserCh
 	c.Long = c.Short + ".\nWith --json: api.User."
 	c.Args = app.ExactArgs("EMAIL")
 	c.ValidArgsFunction = a.Complete(userEmails)
-	c.RunE = a.OnAccounts(func(c *app.Call, m app.AccountMesh) error {
+	c.RunE = a.Online(func(c *app.Call) error {
 		want, err := change(c)
 		if err != nil {
 			return err
 		}
-		u, err := m.ChangeUser(c.Ctx, c.Args[0], want)
+		u, err := c.Mesh.ChangeUser(c.Ctx, c.Args[0], want)
 		if err != nil {
 			return err
 		}
@@ -228,12 +228,8 @@ func userChange(a *app.App, c *cobra.Command, change func(*app.Call) (api.UserCh
 	return c
 }
 
-func userEmails(ctx context.Context, mesh app.Mesh, _ []string) ([]string, error) {
-	m, ok := mesh.(app.AccountMesh)
-	if !ok {
-		return nil, nil
-	}
-	list, err := m.Users(ctx)
+func userEmails(ctx context.Context, mesh *client.Client, _ []string) ([]string, error) {
+	list, err := mesh.Users(ctx)
 	var out []string
 	for _, u := range list {
 		out = append(out, emailOf(u)+"\t"+u.Name)
@@ -289,8 +285,8 @@ func userDelete(a *app.App) *cobra.Command {
 		Example:           `  tunemesh user delete anna@example.org`,
 		Args:              app.ExactArgs("EMAIL"),
 		ValidArgsFunction: a.Complete(userEmails),
-		RunE: a.OnAccounts(func(c *app.Call, m app.AccountMesh) error {
-			if err := m.DeleteUser(c.Ctx, c.Args[0]); err != nil {
+		RunE: a.Online(func(c *app.Call) error {
+			if err := c.Mesh.DeleteUser(c.Ctx, c.Args[0]); err != nil {
 				return err
 			}
 			if c.JSON {
@@ -315,7 +311,7 @@ let somebody choose their password themselves, use "tunemesh user invite". With
 		Example:           "  tunemesh user password\n  tunemesh user password anna@example.org",
 		Args:              app.AtMost(1),
 		ValidArgsFunction: a.Complete(userEmails),
-		RunE: a.OnAccounts(func(c *app.Call, m app.AccountMesh) error {
+		RunE: a.Online(func(c *app.Call) error {
 			var change api.ProfileChange
 			var err error
 			if len(c.Args) == 0 {
@@ -334,10 +330,10 @@ let somebody choose their password themselves, use "tunemesh user invite". With
 			}
 			var u api.User
 			if len(c.Args) == 1 {
-				u, err = m.ChangeUser(c.Ctx, c.Args[0], api.UserChange{Password: &fresh})
+				u, err = c.Mesh.ChangeUser(c.Ctx, c.Args[0], api.UserChange{Password: &fresh})
 			} else {
 				change.Password = &fresh
-				u, err = m.ChangeProfile(c.Ctx, change)
+				u, err = c.Mesh.ChangeProfile(c.Ctx, change)
 			}
 			if err != nil {
 				return err

@@ -43,8 +43,8 @@ func workspaceList(a *app.App) *cobra.Command {
 		Long:    "List your workspaces, with what they use of their quotas.\nWith --json: an array of api.WorkspaceInfo.",
 		Example: "  tunemesh workspace list",
 		Args:    app.NoArgs,
-		RunE: a.OnWorkspaces(func(c *app.Call, m app.WorkspaceMesh) error {
-			list, err := m.Workspaces(c.Ctx)
+		RunE: a.Online(func(c *app.Call) error {
+			list, err := c.Mesh.Workspaces(c.Ctx)
 			return app.Listing[api.WorkspaceInfo]{
 				Empty:   "You are not a member of any workspace. Ask an admin of a workspace to add you.",
 				Columns: []table.Column{{Title: "NAME"}, {Title: "YOU ARE"}, {Title: "MEMBERS", Right: true}, {Title: "JOBS RUNNING"}, {Title: "GPU-HOURS THIS MONTH"}, {Title: "STORAGE"}},
@@ -79,8 +79,8 @@ func workspaceShow(a *app.App) *cobra.Command {
 		Example:           "  tunemesh workspace show vision",
 		Args:              app.ExactArgs("WORKSPACE"),
 		ValidArgsFunction: a.Complete(app.WorkspaceNames),
-		RunE: a.OnWorkspaces(func(c *app.Call, m app.WorkspaceMesh) error {
-			w, err := m.Workspace(c.Ctx, c.Args[0])
+		RunE: a.Online(func(c *app.Call) error {
+			w, err := c.Mesh.Workspace(c.Ctx, c.Args[0])
 			return printWorkspace(c, w, err)
 		}),
 	}
@@ -170,7 +170,7 @@ func workspaceCreate(a *app.App) *cobra.Command {
 		Example: `  tunemesh workspace create vision
   tunemesh workspace create vision --running-jobs 4 --gpu-hours 500 --storage 200GB`,
 		Args: app.ExactArgs("WORKSPACE"),
-		RunE: a.OnWorkspaces(func(c *app.Call, m app.WorkspaceMesh) error {
+		RunE: a.Online(func(c *app.Call) error {
 			change, err := q.change(c.Cmd)
 			if err != nil {
 				return err
@@ -179,7 +179,7 @@ func workspaceCreate(a *app.App) *cobra.Command {
 			if change.StorageBytes != nil {
 				r.Quota.StorageBytes = *change.StorageBytes
 			}
-			w, err := m.CreateWorkspace(c.Ctx, r)
+			w, err := c.Mesh.CreateWorkspace(c.Ctx, r)
 			if err != nil || c.JSON {
 				return printWorkspace(c, w, err)
 			}
@@ -207,7 +207,7 @@ With --json: api.WorkspaceInfo.`,
   tunemesh workspace quota vision --running-jobs 0`,
 		Args:              app.ExactArgs("WORKSPACE"),
 		ValidArgsFunction: a.Complete(app.WorkspaceNames),
-		RunE: a.OnWorkspaces(func(c *app.Call, m app.WorkspaceMesh) error {
+		RunE: a.Online(func(c *app.Call) error {
 			change, err := q.change(c.Cmd)
 			if err != nil {
 				return err
@@ -215,7 +215,7 @@ With --json: api.WorkspaceInfo.`,
 			if change == (api.QuotaChange{}) {
 				return app.Usage(c.Cmd, "name a limit: --running-jobs, --gpu-hours or --storage")
 			}
-			w, err := m.ChangeQuota(c.Ctx, c.Args[0], change)
+			w, err := c.Mesh.ChangeQuota(c.Ctx, c.Args[0], change)
 			return printWorkspace(c, w, err)
 		}),
 	}
@@ -235,8 +235,8 @@ With --json: api.WorkspaceInfo.`,
   tunemesh workspace add vision ben@example.org --role viewer`,
 		Args:              app.ExactArgs("WORKSPACE", "USER"),
 		ValidArgsFunction: a.Complete(app.WorkspaceNames),
-		RunE: a.OnWorkspaces(func(c *app.Call, m app.WorkspaceMesh) error {
-			w, err := m.SetMember(c.Ctx, c.Args[0], c.Args[1], api.MemberRole(role))
+		RunE: a.Online(func(c *app.Call) error {
+			w, err := c.Mesh.SetMember(c.Ctx, c.Args[0], c.Args[1], api.MemberRole(role))
 			return printWorkspace(c, w, err)
 		}),
 	}
@@ -253,8 +253,8 @@ func workspaceRemove(a *app.App) *cobra.Command {
 		Example:           "  tunemesh workspace remove vision anna@example.org",
 		Args:              app.ExactArgs("WORKSPACE", "USER"),
 		ValidArgsFunction: a.Complete(app.WorkspaceNames),
-		RunE: a.OnWorkspaces(func(c *app.Call, m app.WorkspaceMesh) error {
-			w, err := m.RemoveMember(c.Ctx, c.Args[0], c.Args[1])
+		RunE: a.Online(func(c *app.Call) error {
+			w, err := c.Mesh.RemoveMember(c.Ctx, c.Args[0], c.Args[1])
 			return printWorkspace(c, w, err)
 		}),
 	}
@@ -268,8 +268,8 @@ func workspaceDelete(a *app.App) *cobra.Command {
 		Example:           "  tunemesh workspace delete vision",
 		Args:              app.ExactArgs("WORKSPACE"),
 		ValidArgsFunction: a.Complete(app.WorkspaceNames),
-		RunE: a.OnWorkspaces(func(c *app.Call, m app.WorkspaceMesh) error {
-			if err := m.DeleteWorkspace(c.Ctx, c.Args[0]); err != nil {
+		RunE: a.Online(func(c *app.Call) error {
+			if err := c.Mesh.DeleteWorkspace(c.Ctx, c.Args[0]); err != nil {
 				return err
 			}
 			if c.JSON {

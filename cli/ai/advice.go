@@ -35,12 +35,8 @@ func printAdvice(c *app.Call, a api.Advice, job string) error {
 func printAnswer(c *app.Call, id string) {
 	ctx, cancel := context.WithTimeout(c.Ctx, answerTime)
 	defer cancel()
-	mesh, err := c.Adviser()
-	if err != nil {
-		return
-	}
 	said := false
-	_ = mesh.Answer(ctx, id, func(p api.AnswerPiece) error {
+	_ = c.Mesh.Answer(ctx, id, func(p api.AnswerPiece) error {
 		if p.Sentence != "" {
 			fmt.Fprintln(c.Out, format.Indent("", format.Clean(p.Sentence), c.Screen.Width))
 			said = true
@@ -95,10 +91,6 @@ func restsOn(f api.AdviceFinding) string {
 // adviceOn returns the findings about a job: why it failed, and what its curve means. Their numbers are
 // those of --apply.
 func adviceOn(c *app.Call, job api.JobDetail) ([]api.AdviceFinding, error) {
-	mesh, ok := c.Mesh.(app.Adviser)
-	if !ok {
-		return nil, nil
-	}
 	var out []api.AdviceFinding
 	failed, trained := false, false
 	for _, s := range job.Stages {
@@ -106,14 +98,14 @@ func adviceOn(c *app.Call, job api.JobDetail) ([]api.AdviceFinding, error) {
 		trained = trained || s.Kind == api.KindTraining && s.StartedAt != nil
 	}
 	if failed {
-		a, err := mesh.DiagnoseErrors(c.Ctx, api.ErrorsRequest{JobID: job.ID})
+		a, err := c.Mesh.DiagnoseErrors(c.Ctx, api.ErrorsRequest{JobID: job.ID})
 		if err != nil {
 			return nil, err
 		}
 		out = append(out, a.Findings...)
 	}
 	if trained {
-		a, err := mesh.ExplainMetrics(c.Ctx, api.MetricsRequest{JobID: job.ID})
+		a, err := c.Mesh.ExplainMetrics(c.Ctx, api.MetricsRequest{JobID: job.ID})
 		if err != nil {
 			return nil, err
 		}

@@ -74,8 +74,7 @@ const sampleBytes = 256 << 10
 // detect finds the task of a file on this machine, or of a dataset in the mesh.
 func detect(c *app.Call, name string) (api.TaskAdvice, error) {
 	if _, err := os.Stat(name); err != nil && name != "-" {
-		mesh, err := c.Adviser()
-		if err != nil {
+		if err := c.Dial(); err != nil {
 			return api.TaskAdvice{}, err
 		}
 		id, err := c.Find(app.Datasets, name)
@@ -85,7 +84,7 @@ func detect(c *app.Call, name string) (api.TaskAdvice, error) {
 		if err != nil {
 			return api.TaskAdvice{}, err
 		}
-		return mesh.DetectTask(c.Ctx, api.TaskRequest{DatasetID: id})
+		return c.Mesh.DetectTask(c.Ctx, api.TaskRequest{DatasetID: id})
 	}
 	src, err := disk.Open(name, "", c.Cmd.InOrStdin())
 	if err != nil {
@@ -164,8 +163,7 @@ with these settings, add --suggested to job submit. With --json: api.ConfigAdvic
 
 // suggest asks for the settings of a job. A file is read here and not uploaded.
 func suggest(c *app.Call, spec api.JobSpec, minutes int) (api.ConfigAdvice, error) {
-	mesh, err := c.Adviser()
-	if err != nil {
+	if err := c.Dial(); err != nil {
 		return api.ConfigAdvice{}, err
 	}
 	r := api.ConfigRequest{Config: spec.Config, MaxMinutes: minutes}
@@ -174,7 +172,7 @@ func suggest(c *app.Call, spec api.JobSpec, minutes int) (api.ConfigAdvice, erro
 			return api.ConfigAdvice{}, err
 		}
 		r.DatasetID = spec.DatasetID
-		return mesh.SuggestConfig(c.Ctx, r)
+		return c.Mesh.SuggestConfig(c.Ctx, r)
 	}
 	if c.Preview != nil {
 		p, err := c.Preview(c.Ctx, app.PreviewRequest{File: spec.DatasetID, Name: filepath.Base(spec.DatasetID), Config: spec.Config, Samples: 20})
@@ -184,7 +182,7 @@ func suggest(c *app.Call, spec api.JobSpec, minutes int) (api.ConfigAdvice, erro
 		found := assistant.OfPreview(p)
 		r.TaskType, r.Language, r.Data = found.TaskType, found.Language, &api.PlanData{Samples: p.Samples, Tokens: p.Tokens}
 	}
-	return mesh.SuggestConfig(c.Ctx, r)
+	return c.Mesh.SuggestConfig(c.Ctx, r)
 }
 
 func printSuggestion(c *app.Call, a api.ConfigAdvice) error {
@@ -233,11 +231,7 @@ the run before on the same data. With --json: api.Advice.`,
 		Args:              app.ExactArgs("JOB"),
 		ValidArgsFunction: a.Complete(app.JobIDs),
 		RunE: a.Online(app.Naming(func(c *app.Call) error {
-			mesh, err := c.Adviser()
-			if err != nil {
-				return err
-			}
-			advice, err := mesh.ExplainMetrics(c.Ctx, api.MetricsRequest{JobID: c.Args[0]})
+			advice, err := c.Mesh.ExplainMetrics(c.Ctx, api.MetricsRequest{JobID: c.Args[0]})
 			if err != nil {
 				return err
 			}
@@ -291,13 +285,12 @@ func diagnose(c *app.Call, what string) (api.Advice, error) {
 		list := assistant.Diagnose(assistant.Lines(string(log)), nil, assistant.Settings{})
 		return api.Advice{Text: assistant.Plain(list), Findings: list}, nil
 	}
-	mesh, err := c.Adviser()
-	if err != nil {
+	if err := c.Dial(); err != nil {
 		return api.Advice{}, err
 	}
 	id, err := c.Find(app.Jobs, what)
 	if err != nil {
 		return api.Advice{}, err
 	}
-	return mesh.DiagnoseErrors(c.Ctx, api.ErrorsRequest{JobID: id})
+	return c.Mesh.DiagnoseErrors(c.Ctx, api.ErrorsRequest{JobID: id})
 }

@@ -97,23 +97,21 @@ func mcpServer(c *app.Call, changes bool) *mcp.Server {
 		if err != nil {
 			return nil, err
 		}
-		return ask(c, func(m app.Adviser) (any, error) { return m.DetectTask(ctx, api.TaskRequest{DatasetID: id}) })
+		return c.Mesh.DetectTask(ctx, api.TaskRequest{DatasetID: id})
 	})
 	read(s, "suggest_config", "Suggest a base model and settings for a dataset, with the expected time and memory", func(ctx context.Context, in oneDataset) (any, error) {
 		id, err := c.Find(app.Datasets, in.Dataset)
 		if err != nil {
 			return nil, err
 		}
-		return ask(c, func(m app.Adviser) (any, error) {
-			return m.SuggestConfig(ctx, api.ConfigRequest{DatasetID: id, MaxMinutes: in.MaxMinutes})
-		})
+		return c.Mesh.SuggestConfig(ctx, api.ConfigRequest{DatasetID: id, MaxMinutes: in.MaxMinutes})
 	})
 	read(s, "explain_metrics", "Explain the loss curve of a job's training", func(ctx context.Context, in oneJob) (any, error) {
 		id, err := c.Find(app.Jobs, in.Job)
 		if err != nil {
 			return nil, err
 		}
-		return ask(c, func(m app.Adviser) (any, error) { return m.ExplainMetrics(ctx, api.MetricsRequest{JobID: id}) })
+		return c.Mesh.ExplainMetrics(ctx, api.MetricsRequest{JobID: id})
 	})
 	read(s, "diagnose_errors", "Find out why a job or a program failed", func(ctx context.Context, in oneLog) (any, error) {
 		r := api.ErrorsRequest{Log: in.Log}
@@ -124,7 +122,7 @@ func mcpServer(c *app.Call, changes bool) *mcp.Server {
 			}
 			r = api.ErrorsRequest{JobID: id}
 		}
-		return ask(c, func(m app.Adviser) (any, error) { return m.DiagnoseErrors(ctx, r) })
+		return c.Mesh.DiagnoseErrors(ctx, r)
 	})
 	if changes {
 		changingTools(c, s)
@@ -162,14 +160,6 @@ func changingTools(c *app.Call, s *mcp.Server) {
 		}
 		return "Cancel the job " + id, func() (any, error) { return c.Mesh.CancelJob(ctx, id, "cancelled through MCP") }, nil
 	})
-}
-
-func ask(c *app.Call, what func(app.Adviser) (any, error)) (any, error) {
-	mesh, err := c.Adviser()
-	if err != nil {
-		return nil, err
-	}
-	return what(mesh)
 }
 
 // read adds a tool that changes nothing.

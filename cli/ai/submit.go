@@ -30,10 +30,6 @@ func TakeSuggestion(c *app.Call, spec *api.JobSpec) error {
 // ShortAdvice says in one line if the assistant would choose other settings than the automatic ones. It
 // never delays or prevents a job for long: without an answer, it says nothing.
 func ShortAdvice(c *app.Call, spec api.JobSpec, src *disk.Source) {
-	mesh, ok := c.Mesh.(app.Adviser)
-	if !ok {
-		return
-	}
 	r := api.ConfigRequest{Config: spec.Config, DatasetID: spec.DatasetID}
 	if src != nil {
 		if c.Submitted == nil {
@@ -41,7 +37,7 @@ func ShortAdvice(c *app.Call, spec api.JobSpec, src *disk.Source) {
 		}
 		r.DatasetID, r.Data = "", c.Submitted
 	}
-	advice, err := mesh.SuggestConfig(c.Ctx, r)
+	advice, err := c.Mesh.SuggestConfig(c.Ctx, r)
 	if err != nil {
 		return
 	}

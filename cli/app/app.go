@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/cli/format"
 )
 
@@ -19,9 +20,7 @@ import (
 type Options struct {
 	// Version is the version of this program.
 	Version api.Version
-	// Open opens a connection to a mesh; nil uses the real client.
-	Open func(Context) (Mesh, error)
-	// HTTP sends the requests of the real client; nil uses the client's default.
+	// HTTP sends the requests to the mesh; nil uses the client's default.
 	HTTP *http.Client
 	// Now is the clock. Times are shown in its location.
 	Now func() time.Time
@@ -80,10 +79,10 @@ type Call struct {
 	Ctx    context.Context
 	Cmd    *cobra.Command
 	Args   []string
-	Out    io.Writer // results
-	Err    io.Writer // progress and notes
-	Screen Screen    // of out
-	Mesh   Mesh
+	Out    io.Writer      // results
+	Err    io.Writer      // progress and notes
+	Screen Screen         // of out
+	Mesh   *client.Client // nil until Dial
 	// submitted is the size of the data that job submit has read.
 	Submitted *api.PlanData
 }

@@ -10,12 +10,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/cli/format"
 )
 
 // Completer lists the possible next words as "word\tdescription"; args are the
 // arguments before the word.
-type Completer func(ctx context.Context, m Mesh, args []string) ([]string, error)
+type Completer func(ctx context.Context, m *client.Client, args []string) ([]string, error)
 
 // Complete completes the first argument of a command with data from the mesh. If
 // the mesh does not answer quickly, it completes nothing.
@@ -33,10 +34,7 @@ func (a *App) Completions(cmd *cobra.Command, args []string, typed string, list 
 	if err != nil {
 		return nil
 	}
-	mesh, err := a.Connect(target, -1)
-	if err != nil {
-		return nil
-	}
+	mesh := a.Connect(target, -1)
 	ctx := cmd.Context()
 	if ctx == nil {
 		ctx = context.Background()
@@ -61,7 +59,7 @@ func Fixed(words ...string) cobra.CompletionFunc {
 	return cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp)
 }
 
-func DatasetIDs(ctx context.Context, m Mesh, _ []string) ([]string, error) {
+func DatasetIDs(ctx context.Context, m *client.Client, _ []string) ([]string, error) {
 	list, err := m.Datasets(ctx)
 	var out []string
 	for _, d := range list {
@@ -70,14 +68,14 @@ func DatasetIDs(ctx context.Context, m Mesh, _ []string) ([]string, error) {
 	return out, err
 }
 
-func JobIDs(ctx context.Context, m Mesh, args []string) ([]string, error) {
+func JobIDs(ctx context.Context, m *client.Client, args []string) ([]string, error) {
 	return JobIDsIn()(ctx, m, args)
 }
 
 // JobIDsIn completes the ids of jobs in the given states, or of all jobs without
 // states.
 func JobIDsIn(states ...api.JobState) Completer {
-	return func(ctx context.Context, m Mesh, _ []string) ([]string, error) {
+	return func(ctx context.Context, m *client.Client, _ []string) ([]string, error) {
 		list, err := m.Jobs(ctx)
 		var out []string
 		for _, j := range list {
@@ -89,7 +87,7 @@ func JobIDsIn(states ...api.JobState) Completer {
 	}
 }
 
-func ModelNames(ctx context.Context, m Mesh, _ []string) ([]string, error) {
+func ModelNames(ctx context.Context, m *client.Client, _ []string) ([]string, error) {
 	list, err := m.Models(ctx)
 	var out []string
 	for _, model := range list {
@@ -98,7 +96,7 @@ func ModelNames(ctx context.Context, m Mesh, _ []string) ([]string, error) {
 	return out, err
 }
 
-func NodeIDs(ctx context.Context, m Mesh, _ []string) ([]string, error) {
+func NodeIDs(ctx context.Context, m *client.Client, _ []string) ([]string, error) {
 	list, err := m.Nodes(ctx)
 	var out []string
 	for _, n := range list {
@@ -107,12 +105,8 @@ func NodeIDs(ctx context.Context, m Mesh, _ []string) ([]string, error) {
 	return out, err
 }
 
-func WorkspaceNames(ctx context.Context, m Mesh, args []string) ([]string, error) {
-	w, ok := m.(WorkspaceMesh)
-	if !ok || len(args) > 0 {
-		return nil, nil
-	}
-	list, err := w.Workspaces(ctx)
+func WorkspaceNames(ctx context.Context, m *client.Client, args []string) ([]string, error) {
+	list, err := m.Workspaces(ctx)
 	var out []string
 	for _, one := range list {
 		out = append(out, one.Name)

@@ -31,7 +31,7 @@ func (a *App) renewal(target Context) func(context.Context) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		m := client.New(client.Config{Servers: target.Servers(), CA: old.CA, HTTP: a.HTTP, UserAgent: "tunemesh-cli/" + a.Version.Version})
+		m := a.Client(client.Config{Servers: target.Servers(), CA: old.CA})
 		defer m.Close()
 		in, err := m.Refresh(ctx, target.Refresh)
 		if err != nil {
@@ -74,15 +74,16 @@ func (a *App) MeshFlags(flags *pflag.FlagSet) {
 }
 
 // Dial connects and checks once that a server answers, so that a user who forgot to
-// start the mesh does not have to wait for the client's retries.
+// start the mesh does not have to wait for the client's retries. It does nothing if it has connected before.
 func (c *Call) Dial() error {
+	if c.Mesh != nil {
+		return nil
+	}
 	target, err := c.Target()
 	if err != nil {
 		return err
 	}
-	if c.Mesh, err = c.Connect(target, 0); err != nil {
-		return err
-	}
+	c.Mesh = c.Connect(target, 0)
 	ctx, cancel := context.WithTimeout(c.Ctx, 10*time.Second)
 	defer cancel()
 	for range target.Servers() {
@@ -93,16 +94,17 @@ func (c *Call) Dial() error {
 	return err
 }
 
-// Connect creates the client, which retries failed requests up to retries times.
-func (a *App) Connect(target Context, retries int) (Mesh, error) {
-	if a.Open != nil {
-		return a.Open(target)
-	}
-	return client.New(client.Config{
-		Servers: target.Servers(), Token: target.Token, HTTP: a.HTTP, Retries: retries, Renew: a.renewal(target), Waiting: a.waiting,
-		UserAgent: "tunemesh-cli/" + a.Version.Version,
-		Workspace: a.Home(),
-	}), nil
+// Connect returns a client for a login. retries is as in client.Config.
+func (a *App) Connect(target Context, retries int) *client.Client {
+	return a.Client(client.Config{
+		Servers: target.Servers(), Token: target.Token, Retries: retries, Renew: a.renewal(target), Waiting: a.waiting, Workspace: a.Home(),
+	})
+}
+
+// Client returns a client that identifies itself as this program.
+func (a *App) Client(config client.Config) *client.Client {
+	config.HTTP, config.UserAgent = a.HTTP, "tunemesh-cli/"+a.Version.Version
+	return client.New(config)
 }
 
 // Home returns the workspace that the user has chosen, or "".

@@ -7,13 +7,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // DeleteCommand returns a command that deletes one thing and reports the freed space. uses says
 // how jobs use it.
-func (a *App) DeleteCommand(c *cobra.Command, k Kind, uses string, list Completer, remove func(Deleter, context.Context, string, api.DeleteOptions) (api.Deletion, error)) *cobra.Command {
+func (a *App) DeleteCommand(c *cobra.Command, k Kind, uses string, list Completer, remove func(*client.Client, context.Context, string, api.DeleteOptions) (api.Deletion, error)) *cobra.Command {
 	var o api.DeleteOptions
 	c.Aliases = []string{"rm"}
 	c.Long += "\n\nIf jobs use it, nothing is deleted, and the error names them. Use --cascade to delete them too, or\n--force to keep them.\nWith --json: api.Deletion."

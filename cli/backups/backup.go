@@ -47,8 +47,8 @@ func backupNow(a *app.App) *cobra.Command {
 With --json: api.Backup.`,
 		Example: `  tunemesh backup now`,
 		Args:    app.NoArgs,
-		RunE: a.OnBackups(func(c *app.Call, m app.BackupMesh) error {
-			b, err := m.MakeBackup(c.Ctx)
+		RunE: a.Online(func(c *app.Call) error {
+			b, err := c.Mesh.MakeBackup(c.Ctx)
 			if err != nil {
 				return err
 			}
@@ -73,8 +73,8 @@ func backupList(a *app.App) *cobra.Command {
 		Example: `  tunemesh backup list
   tunemesh backup list --json | jq -r '.items[0].name'`,
 		Args: app.NoArgs,
-		RunE: a.OnBackups(func(c *app.Call, m app.BackupMesh) error {
-			list, err := m.Backups(c.Ctx)
+		RunE: a.Online(func(c *app.Call) error {
+			list, err := c.Mesh.Backups(c.Ctx)
 			if err != nil {
 				return err
 			}

@@ -51,14 +51,14 @@ If the backup does not work, or files are missing, the exit code is 1. With --js
 		Example: `  tunemesh backup drill --key-file tunemesh-backup.key
   tunemesh backup drill 20261222T020000Z --key-file tunemesh-backup.key --json | jq .works`,
 		Args: app.AtMost(1),
-		RunE: a.OnBackups(func(c *app.Call, m app.BackupMesh) error { return runDrill(c, m, chosen) }),
+		RunE: a.Online(func(c *app.Call) error { return runDrill(c, chosen) }),
 	}
 	chosen.define(c)
 	return c
 }
 
-func runDrill(c *app.Call, m app.BackupMesh, chosen chosenBackup) error {
-	f, name, err := openBackup(c, m, chosen)
+func runDrill(c *app.Call, chosen chosenBackup) error {
+	f, name, err := openBackup(c, chosen)
 	if err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func runDrill(c *app.Call, m app.BackupMesh, chosen chosenBackup) error {
 		return err
 	}
 	if out.FilesChecked = len(sample); len(sample) > 0 {
-		missing, err := m.MissingFiles(c.Ctx, sample)
+		missing, err := c.Mesh.MissingFiles(c.Ctx, sample)
 		if err != nil {
 			return err
 		}
@@ -104,22 +104,15 @@ const (
 // rehearse restores a snapshot into a new mesh, compares what it then knows with the snapshot, and
 // returns a sample of the files that it refers to.
 func rehearse(c *app.Call, target app.Context, f temporaryFile, out *drill) ([]owned, error) {
-	mesh, err := c.Connect(target, 0)
-	if err != nil {
-		return nil, err
-	}
-	fresh, ok := mesh.(app.Snapshots)
-	if !ok {
-		return nil, errors.New("this connection does not support snapshots")
-	}
-	preview, err := fresh.PreviewRestore(c.Ctx, f, false)
+	mesh := c.Connect(target, 0)
+	preview, err := mesh.PreviewRestore(c.Ctx, f, false)
 	if err != nil {
 		return nil, err
 	}
 	for _, t := range preview.Tokens {
 		out.Tokens = append(out.Tokens, t.Name)
 	}
-	summary, err := fresh.RestoreSnapshot(c.Ctx, f, false)
+	summary, err := mesh.RestoreSnapshot(c.Ctx, f, false)
 	if err != nil {
 		return nil, err
 	}

@@ -44,13 +44,13 @@ use --yes. If the cluster has jobs or datasets, it needs --force. With --json: s
 		Example: `  tunemesh backup restore --key-file tunemesh-backup.key
   tunemesh backup restore 20261222T020000Z --key-file tunemesh-backup.key --force`,
 		Args: app.AtMost(1),
-		RunE: a.OnBackups(func(c *app.Call, m app.BackupMesh) error {
-			f, name, err := openBackup(c, m, chosen)
+		RunE: a.Online(func(c *app.Call) error {
+			f, name, err := openBackup(c, chosen)
 			if err != nil {
 				return err
 			}
 			defer f.Close()
-			return restoreFrom(c, m, f, "backup "+name, force, yes)
+			return restoreFrom(c, f, "backup "+name, force, yes)
 		}),
 	}
 	chosen.define(c)
@@ -71,7 +71,7 @@ func (t temporaryFile) Close() error { return errors.Join(t.File.Close(), os.Rem
 
 // openBackup finds the backup that the user wants, decrypts it into a temporary file, and returns
 // the file and the backup's name.
-func openBackup(c *app.Call, m app.BackupMesh, chosen chosenBackup) (out temporaryFile, name string, err error) {
+func openBackup(c *app.Call, chosen chosenBackup) (out temporaryFile, name string, err error) {
 	if chosen.keyFile == "" {
 		return out, "", app.Invalid("add --key-file FILE", "backups are encrypted: this command needs the key file that `tunemesh backup schedule` created")
 	}
@@ -91,14 +91,14 @@ func openBackup(c *app.Call, m app.BackupMesh, chosen chosenBackup) (out tempora
 		name = word
 	} else {
 		var stored temporaryFile
-		if name, err = findBackup(c, m, word); err != nil {
+		if name, err = findBackup(c, word); err != nil {
 			return out, "", err
 		}
 		if stored, err = newTemporary(); err != nil {
 			return out, "", err
 		}
 		defer stored.Close()
-		if err = m.DownloadBackup(c.Ctx, name, chosen.unverified, stored); err != nil {
+		if err = c.Mesh.DownloadBackup(c.Ctx, name, chosen.unverified, stored); err != nil {
 			return out, "", err
 		}
 		if _, err = stored.Seek(0, io.SeekStart); err != nil {
@@ -132,8 +132,8 @@ func decrypt(out io.WriteSeeker, in io.Reader, key sealed.Key) error {
 }
 
 // findBackup returns the name of the newest backup that starts with word.
-func findBackup(c *app.Call, m app.BackupMesh, word string) (string, error) {
-	list, err := m.Backups(c.Ctx)
+func findBackup(c *app.Call, word string) (string, error) {
+	list, err := c.Mesh.Backups(c.Ctx)
 	if err != nil {
 		return "", err
 	}

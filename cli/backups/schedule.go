@@ -42,8 +42,8 @@ With --json: api.BackupStatus.`,
   tunemesh backup schedule --keep-days 30 --keep-weeks 52
   tunemesh backup schedule --off`,
 		Args: app.NoArgs,
-		RunE: a.OnBackups(func(c *app.Call, m app.BackupMesh) error {
-			before, err := m.BackupSchedule(c.Ctx)
+		RunE: a.Online(func(c *app.Call) error {
+			before, err := c.Mesh.BackupSchedule(c.Ctx)
 			if err != nil {
 				return err
 			}
@@ -67,11 +67,11 @@ With --json: api.BackupStatus.`,
 			if change.Recipients, err = backupRecipients(c, next, keyFile, s.Recipients); err != nil {
 				return err
 			}
-			status, err := m.ChangeBackupSchedule(c.Ctx, change)
+			status, err := c.Mesh.ChangeBackupSchedule(c.Ctx, change)
 			if err != nil {
 				return err
 			}
-			if status, err = awaitFirst(c, m, before.Schedule, status); err != nil {
+			if status, err = awaitFirst(c, before.Schedule, status); err != nil {
 				return err
 			}
 			return printSchedule(c, status)
@@ -183,15 +183,15 @@ func keptInside(keyFile, backups string) string {
 const firstBackupTime = 30 * time.Second
 
 // awaitFirst waits for the first backup, so that the user sees whether the schedule works. If the key
-// or the destinations have changed, it makes a backup with the new ones.
-func awaitFirst(c *app.Call, m app.BackupMesh, before api.BackupSchedule, s api.BackupStatus) (api.BackupStatus, error) {
+// or the places have changed, it makes a backup with the new ones.
+func awaitFirst(c *app.Call, before api.BackupSchedule, s api.BackupStatus) (api.BackupStatus, error) {
 	now := s.Schedule
 	moved := !slices.Equal(now.Recipients, before.Recipients) || now.Bucket != before.Bucket || now.Folder != before.Folder
 	if now.Every != "" && s.Last != nil && moved {
-		if _, err := m.MakeBackup(c.Ctx); err != nil {
+		if _, err := c.Mesh.MakeBackup(c.Ctx); err != nil {
 			return s, err
 		}
-		return m.BackupSchedule(c.Ctx)
+		return c.Mesh.BackupSchedule(c.Ctx)
 	}
 	for end := time.Now().Add(firstBackupTime); now.Every != "" && s.Last == nil && s.Failure == "" && time.Now().Before(end); {
 		select {
@@ -200,7 +200,7 @@ func awaitFirst(c *app.Call, m app.BackupMesh, before api.BackupSchedule, s api.
 		case <-time.After(200 * time.Millisecond):
 		}
 		var err error
-		if s, err = m.BackupSchedule(c.Ctx); err != nil {
+		if s, err = c.Mesh.BackupSchedule(c.Ctx); err != nil {
 			return s, err
 		}
 	}
@@ -215,16 +215,16 @@ func printSchedule(c *app.Call, s api.BackupStatus) error {
 		fmt.Fprintln(c.Out, "No backups are scheduled. To start: tunemesh backup schedule --every 24h --key-file tunemesh-backup.key")
 		return nil
 	}
-	var destinations []string
+	var places []string
 	if s.Schedule.Bucket {
-		destinations = append(destinations, "the bucket "+api.BucketBackups)
+		places = append(places, "the bucket "+api.BucketBackups)
 	}
 	if s.Schedule.Folder != "" {
-		destinations = append(destinations, s.Schedule.Folder)
+		places = append(places, s.Schedule.Folder)
 	}
 	f := app.Facts{C: c}
 	f.Add("Every", app.ShortDuration(s.Schedule.Interval()))
-	f.Add("Stored in", strings.Join(destinations, " and "))
+	f.Add("Stored in", strings.Join(places, " and "))
 	f.Add("Kept", keepText(s.Schedule))
 	f.Add("Encrypted for", strings.Join(s.Schedule.Recipients, ", "))
 	last := "none yet"

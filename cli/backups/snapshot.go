@@ -64,10 +64,6 @@ With --json: snapshot.Summary.`,
 }
 
 func saveSnapshot(c *app.Call, path string, stale, force bool) error {
-	mesh, err := c.Snapshots()
-	if err != nil {
-		return err
-	}
 	if _, err := os.Lstat(path); err == nil && !force {
 		return app.Invalid("choose another name, or replace it with --force", "%s already exists", path)
 	}
@@ -78,7 +74,7 @@ func saveSnapshot(c *app.Call, path string, stale, force bool) error {
 	}
 	defer os.Remove(f.Name())
 	defer f.Close()
-	if err := mesh.SaveSnapshot(c.Ctx, stale, f); err != nil {
+	if err := c.Mesh.SaveSnapshot(c.Ctx, stale, f); err != nil {
 		return err
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
@@ -144,20 +140,16 @@ With --json: snapshot.Summary.`,
 }
 
 func restoreSnapshot(c *app.Call, path string, force, yes bool) error {
-	mesh, err := c.Snapshots()
-	if err != nil {
-		return err
-	}
 	f, err := os.Open(path)
 	if err != nil {
 		return disk.FileFault(path, err)
 	}
 	defer f.Close()
-	return restoreFrom(c, mesh, f, path, force, yes)
+	return restoreFrom(c, f, path, force, yes)
 }
 
 // restoreFrom restores a snapshot. path is its name for the user.
-func restoreFrom(c *app.Call, mesh app.Snapshots, f io.ReadSeeker, path string, force, yes bool) error {
+func restoreFrom(c *app.Call, f io.ReadSeeker, path string, force, yes bool) error {
 	// The client checks the file before it sends a request.
 	fault := func(err error) error {
 		var asked *client.CallError
@@ -167,7 +159,7 @@ func restoreFrom(c *app.Call, mesh app.Snapshots, f io.ReadSeeker, path string, 
 		return badSnapshot(path, err)
 	}
 	if !yes {
-		preview, err := mesh.PreviewRestore(c.Ctx, f, force)
+		preview, err := c.Mesh.PreviewRestore(c.Ctx, f, force)
 		if err != nil {
 			return fault(err)
 		}
@@ -175,7 +167,7 @@ func restoreFrom(c *app.Call, mesh app.Snapshots, f io.ReadSeeker, path string, 
 			return err
 		}
 	}
-	summary, err := mesh.RestoreSnapshot(c.Ctx, f, force)
+	summary, err := c.Mesh.RestoreSnapshot(c.Ctx, f, force)
 	if err != nil {
 		return fault(err)
 	}

@@ -51,13 +51,13 @@ With --json: array of api.AuditEntry.`,
   tunemesh audit list --actor anna --action delete-job
   tunemesh audit list --object job_01JDCK3V5W8M2N4P6Q7R8S9T0V`,
 		Args: app.NoArgs,
-		RunE: a.OnAudit(func(c *app.Call, m app.AuditMesh) (err error) {
+		RunE: a.Online(func(c *app.Call) (err error) {
 			if q.Since, err = moment(since, c.Now()); err != nil {
 				return err
 			}
 			var list []api.AuditEntry
 			more := false
-			err = m.Audit(c.Ctx, q, func(e api.AuditEntry) bool {
+			err = c.Mesh.Audit(c.Ctx, q, func(e api.AuditEntry) bool {
 				if more = limit > 0 && len(list) == limit; !more {
 					list = append(list, e)
 				}
@@ -129,10 +129,10 @@ verify FILE" then shows whether the mesh still has the same entries.`,
 		Example: `  tunemesh audit export > audit.jsonl
   tunemesh audit export | jq -r 'select(.result != "done")'`,
 		Args: app.NoArgs,
-		RunE: a.OnAudit(func(c *app.Call, m app.AuditMesh) error {
+		RunE: a.Online(func(c *app.Call) error {
 			out := json.NewEncoder(c.Out)
 			var failed error
-			err := m.Audit(c.Ctx, client.AuditQuery{Oldest: true}, func(e api.AuditEntry) bool {
+			err := c.Mesh.Audit(c.Ctx, client.AuditQuery{Oldest: true}, func(e api.AuditEntry) bool {
 				failed = out.Encode(e)
 				return failed == nil
 			})
@@ -167,7 +167,7 @@ If something is wrong, the exit code is 1. With --json: {"intact", "entries",
 		Example: `  tunemesh audit verify
   tunemesh audit verify audit.jsonl`,
 		Args: app.AtMost(1),
-		RunE: a.OnAudit(func(c *app.Call, m app.AuditMesh) error {
+		RunE: a.Online(func(c *app.Call) error {
 			var kept map[uint64]string
 			if len(c.Args) == 1 {
 				var err error
@@ -175,7 +175,7 @@ If something is wrong, the exit code is 1. With --json: {"intact", "entries",
 					return err
 				}
 			}
-			return verifyAudit(c, m, kept)
+			return verifyAudit(c, kept)
 		}),
 	}
 }
@@ -200,11 +200,11 @@ func readExport(file string) (map[uint64]string, error) {
 	}
 }
 
-func verifyAudit(c *app.Call, m app.AuditMesh, kept map[uint64]string) error {
+func verifyAudit(c *app.Call, kept map[uint64]string) error {
 	var chain api.AuditChain
 	faults := []string{}
 	same := 0
-	err := m.Audit(c.Ctx, client.AuditQuery{Oldest: true}, func(e api.AuditEntry) bool {
+	err := c.Mesh.Audit(c.Ctx, client.AuditQuery{Oldest: true}, func(e api.AuditEntry) bool {
 		if err := chain.Check(e); err != nil {
 			faults = append(faults, err.Error())
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
@@ -42,8 +43,8 @@ func clusterPeers(a *app.App) *cobra.Command {
 		Example: `  tunemesh cluster peers
   tunemesh cluster peers --json | jq -r '.[] | select(.leader) | .name'`,
 		Args: app.NoArgs,
-		RunE: a.OnCluster(func(c *app.Call, m app.ClusterMesh) error {
-			list, err := m.Peers(c.Ctx)
+		RunE: a.Online(func(c *app.Call) error {
+			list, err := c.Mesh.Peers(c.Ctx)
 			return app.Listing[api.Peer]{
 				Columns: []table.Column{{Title: "NAME", Shrink: 8}, {Title: "ID"}, {Title: "ROLE"}, {Title: "VOTER"}, {Title: "REACHABLE"}, {Title: "LAG", Right: true}, {Title: "URL", Shrink: 16}, {Title: "VERSION", Shrink: 6}},
 				Row: func(p api.Peer) []string {
@@ -77,8 +78,8 @@ With --json: api.Gossip.`,
 		Example: `  tunemesh cluster gossip
   tunemesh cluster gossip --server https://10.0.0.7:7700 --json | jq -r '.members[].name'`,
 		Args: app.NoArgs,
-		RunE: a.OnCluster(func(c *app.Call, m app.ClusterMesh) error {
-			g, err := m.Gossip(c.Ctx)
+		RunE: a.Online(func(c *app.Call) error {
+			g, err := c.Mesh.Gossip(c.Ctx)
 			if err != nil {
 				return err
 			}
@@ -102,12 +103,8 @@ With --json: api.Gossip.`,
 	}
 }
 
-func peerIDs(ctx context.Context, m app.Mesh, _ []string) ([]string, error) {
-	cm, ok := m.(app.ClusterMesh)
-	if !ok {
-		return nil, nil
-	}
-	list, err := cm.Peers(ctx)
+func peerIDs(ctx context.Context, m *client.Client, _ []string) ([]string, error) {
+	list, err := m.Peers(ctx)
 	var out []string
 	for _, p := range list {
 		out = append(out, p.Name+"\t"+p.ID, p.ID+"\t"+format.Clean(p.Name))
@@ -130,8 +127,8 @@ With --json: the remaining servers, an array of api.Peer.`,
   tunemesh cluster remove s-5f0c2b9a7e31 --force`,
 		Args:              app.ExactArgs("SERVER"),
 		ValidArgsFunction: a.Complete(peerIDs),
-		RunE: a.OnCluster(func(c *app.Call, m app.ClusterMesh) error {
-			list, err := m.RemovePeer(c.Ctx, c.Args[0], force)
+		RunE: a.Online(func(c *app.Call) error {
+			list, err := c.Mesh.RemovePeer(c.Ctx, c.Args[0], force)
 			if err != nil {
 				return err
 			}
@@ -157,19 +154,19 @@ With --json: the servers afterwards, an array of api.Peer.`,
   tunemesh cluster transfer-leader s2`,
 		Args:              app.AtMost(1),
 		ValidArgsFunction: a.Complete(peerIDs),
-		RunE: a.OnCluster(func(c *app.Call, m app.ClusterMesh) error {
+		RunE: a.Online(func(c *app.Call) error {
 			to := ""
 			if len(c.Args) == 1 {
 				to = c.Args[0]
 			}
-			before, err := m.Peers(c.Ctx)
+			before, err := c.Mesh.Peers(c.Ctx)
 			if err != nil {
 				return err
 			}
-			if err := m.TransferLeadership(c.Ctx, to); err != nil {
+			if err := c.Mesh.TransferLeadership(c.Ctx, to); err != nil {
 				return err
 			}
-			list, err := newLeader(c, m, leaderOf(before), to)
+			list, err := newLeader(c, leaderOf(before), to)
 			if err != nil {
 				return err
 			}
@@ -196,11 +193,11 @@ func leaderOf(list []api.Peer) string {
 }
 
 // newLeader waits until the leader is the server to, or any server other than before.
-func newLeader(c *app.Call, m app.ClusterMesh, before, to string) ([]api.Peer, error) {
+func newLeader(c *app.Call, before, to string) ([]api.Peer, error) {
 	ctx, cancel := context.WithTimeout(c.Ctx, 15*time.Second)
 	defer cancel()
 	for {
-		list, err := m.Peers(ctx)
+		list, err := c.Mesh.Peers(ctx)
 		for _, p := range list {
 			if p.Leader && (p.ID != before || to != "" && (p.ID == to || p.Name == to)) {
 				return list, nil
@@ -226,13 +223,13 @@ The server sets its cluster data aside; to join again it needs a token or the cl
 With --json: {"left": true}.`,
 		Example: `  tunemesh cluster leave --server https://10.0.0.7:7700`,
 		Args:    app.NoArgs,
-		RunE: a.OnCluster(func(c *app.Call, m app.ClusterMesh) error {
+		RunE: a.Online(func(c *app.Call) error {
 			if target, err := c.Target(); err != nil {
 				return err
 			} else if len(target.Servers()) > 1 {
 				return app.Invalid("name the one that should leave: --server https://HOST:7700", "you are logged in to several servers")
 			}
-			if err := m.LeaveCluster(c.Ctx); err != nil {
+			if err := c.Mesh.LeaveCluster(c.Ctx); err != nil {
 				return err
 			}
 			if c.JSON {

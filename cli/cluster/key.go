@@ -26,13 +26,13 @@ With --json: api.GossipKeyStatus.`,
 		Example: `  tunemesh cluster rotate-gossip-key
   tunemesh cluster rotate-gossip-key --wait`,
 		Args: app.NoArgs,
-		RunE: a.OnCluster(func(c *app.Call, m app.ClusterMesh) error {
-			s, err := m.RotateGossipKey(c.Ctx)
+		RunE: a.Online(func(c *app.Call) error {
+			s, err := c.Mesh.RotateGossipKey(c.Ctx)
 			if err != nil {
 				return err
 			}
 			if wait {
-				if s, err = awaitKey(c, m, s); err != nil {
+				if s, err = awaitKey(c, s); err != nil {
 					return err
 				}
 			}
@@ -49,7 +49,7 @@ With --json: api.GossipKeyStatus.`,
 
 // awaitKey waits until the key rotation is finished. It tolerates a mesh that does not
 // answer for a while, as during an election.
-func awaitKey(c *app.Call, m app.ClusterMesh, s api.GossipKeyStatus) (api.GossipKeyStatus, error) {
+func awaitKey(c *app.Call, s api.GossipKeyStatus) (api.GossipKeyStatus, error) {
 	tick := time.NewTicker(keyPoll)
 	defer tick.Stop()
 	said := ""
@@ -63,7 +63,7 @@ func awaitKey(c *app.Call, m app.ClusterMesh, s api.GossipKeyStatus) (api.Gossip
 			return s, &app.Error{Code: app.ExitInterrupted, Title: "interrupted; the key rotation continues", Cause: c.Ctx.Err()}
 		case <-tick.C:
 		}
-		next, err := m.GossipKey(c.Ctx)
+		next, err := c.Mesh.GossipKey(c.Ctx)
 		switch {
 		case err == nil:
 			s = next

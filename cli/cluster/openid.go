@@ -32,9 +32,9 @@ api.Provider.`,
 		Example: `  tunemesh cluster openid --issuer https://login.example.org --client-id mesh --rule ops=admin
   tunemesh cluster openid --remove`,
 		Args: app.NoArgs,
-		RunE: a.OnAccounts(func(c *app.Call, m app.AccountMesh) error {
+		RunE: a.Online(func(c *app.Call) error {
 			if remove {
-				if err := m.RemoveProvider(c.Ctx); err != nil {
+				if err := c.Mesh.RemoveProvider(c.Ctx); err != nil {
 					return err
 				}
 				if c.JSON {
@@ -43,7 +43,7 @@ api.Provider.`,
 				fmt.Fprintln(c.Out, "Removed the OpenID provider.")
 				return nil
 			}
-			have, err := m.Provider(c.Ctx)
+			have, err := c.Mesh.Provider(c.Ctx)
 			if err != nil && !client.IsNotFound(err) {
 				return err
 			}
@@ -53,7 +53,7 @@ api.Provider.`,
 				return err
 			}
 			if changed {
-				if have, err = m.SetProvider(c.Ctx, have); err != nil {
+				if have, err = c.Mesh.SetProvider(c.Ctx, have); err != nil {
 					return err
 				}
 			}

@@ -53,14 +53,14 @@ api.ClusterSettings, with api.Stores as "stores".`,
   tunemesh cluster settings --rate-limits requests=300,jobs=20
   tunemesh cluster settings --s3-endpoint minio.lab:9000`,
 		Args: app.NoArgs,
-		RunE: a.OnCluster(func(c *app.Call, m app.ClusterMesh) error {
+		RunE: a.Online(func(c *app.Call) error {
 			var s settings
 			var err error
 			changed := c.Cmd.Flags().Changed
-			if s.Stores, err = changeStores(c, m, objects, redis); err != nil {
+			if s.Stores, err = changeStores(c, objects, redis); err != nil {
 				return err
 			}
-			s.ClusterSettings, err = m.ClusterSettings(c.Ctx)
+			s.ClusterSettings, err = c.Mesh.ClusterSettings(c.Ctx)
 			before := s.ClusterSettings
 			if changed("require-approval") {
 				s.RequireApproval = approval
@@ -78,7 +78,7 @@ api.ClusterSettings, with api.Stores as "stores".`,
 				s.RateLimits, err = rateLimits(limits)
 			}
 			if err == nil && s.ClusterSettings != before {
-				s.ClusterSettings, err = m.SetClusterSettings(c.Ctx, s.ClusterSettings)
+				s.ClusterSettings, err = c.Mesh.SetClusterSettings(c.Ctx, s.ClusterSettings)
 			}
 			if err != nil {
 				return err
@@ -107,7 +107,7 @@ api.ClusterSettings, with api.Stores as "stores".`,
 }
 
 // changeStores changes the stores if a flag asks for it, and returns the current ones.
-func changeStores(c *app.Call, m app.ClusterMesh, objects api.ObjectStore, redis string) (api.Stores, error) {
+func changeStores(c *app.Call, objects api.ObjectStore, redis string) (api.Stores, error) {
 	changed := c.Cmd.Flags().Changed
 	var change api.StoresChange
 	switch {
@@ -124,9 +124,9 @@ func changeStores(c *app.Call, m app.ClusterMesh, objects api.ObjectStore, redis
 		change.RedisURL = &redis
 	}
 	if change == (api.StoresChange{}) {
-		return m.Stores(c.Ctx)
+		return c.Mesh.Stores(c.Ctx)
 	}
-	return m.ChangeStores(c.Ctx, change)
+	return c.Mesh.ChangeStores(c.Ctx, change)
 }
 
 func printSettings(c *app.Call, s settings) {

@@ -2,8 +2,6 @@ package cluster
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -31,13 +29,7 @@ With --json: api.Status.`,
   tunemesh status --json | jq -r '.attention[].problem'`,
 		Args: app.NoArgs,
 		RunE: a.Online(func(c *app.Call) error {
-			m, ok := c.Mesh.(interface {
-				Status(ctx context.Context) (api.Status, error)
-			})
-			if !ok {
-				return errors.New("this connection does not support the status")
-			}
-			s, err := m.Status(c.Ctx)
+			s, err := c.Mesh.Status(c.Ctx)
 			if err != nil {
 				return err
 			}

@@ -88,14 +88,10 @@ func serverVersions(c *app.Call) (list []serverVersion, reason string) {
 	ctx, cancel := context.WithTimeout(c.Ctx, versionTime)
 	defer cancel()
 	urls := target.Servers()
-	if mesh, err := c.Connect(target, -1); err == nil {
-		if m, ok := mesh.(app.ClusterMesh); ok {
-			peers, _ := m.Peers(ctx) // without a token, only the known servers are asked
-			for _, p := range peers {
-				if p.URL != "" && !slices.Contains(urls, p.URL) {
-					urls = append(urls, p.URL)
-				}
-			}
+	peers, _ := c.Connect(target, -1).Peers(ctx) // without a token, only the known servers are asked
+	for _, p := range peers {
+		if p.URL != "" && !slices.Contains(urls, p.URL) {
+			urls = append(urls, p.URL)
 		}
 	}
 	list = make([]serverVersion, len(urls))
@@ -110,17 +106,11 @@ func serverVersions(c *app.Call) (list []serverVersion, reason string) {
 func versionOf(c *app.Call, target app.Context) serverVersion {
 	ctx, cancel := context.WithTimeout(c.Ctx, versionTime)
 	defer cancel()
-	out := serverVersion{URL: target.Server}
-	mesh, err := c.Connect(target, -1)
-	if err == nil {
-		var v api.Version
-		if v, err = mesh.Version(ctx); err == nil {
-			out.Version = &v
-			return out
-		}
+	v, err := c.Connect(target, -1).Version(ctx)
+	if err != nil {
+		return serverVersion{URL: target.Server, Error: app.Explain(err).Title}
 	}
-	out.Error = app.Explain(err).Title
-	return out
+	return serverVersion{URL: target.Server, Version: &v}
 }
 
 func versionText(v api.Version) string {

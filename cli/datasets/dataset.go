@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/disk"
 	"github.com/tunemesh/tunemesh/cli/format"
@@ -164,7 +165,7 @@ func datasetDelete(a *app.App) *cobra.Command {
 		Example: `  tunemesh dataset delete ds_3f2a9c41d07b8e65
   tunemesh dataset delete ds_3f2a9c41d07b8e65 --cascade`,
 		Args: app.ExactArgs("DATASET"),
-	}, app.Datasets, "were submitted with it", app.DatasetIDs, app.Deleter.DeleteDataset)
+	}, app.Datasets, "were submitted with it", app.DatasetIDs, (*client.Client).DeleteDataset)
 }
 
 func datasetEdit(a *app.App) *cobra.Command {

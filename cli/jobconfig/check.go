@@ -11,11 +11,7 @@ import (
 
 // ApplyPolicy changes a job's config as the mesh will, so that a check of the data tells the truth.
 func ApplyPolicy(c *app.Call, spec *api.JobSpec) error {
-	m, ok := c.Mesh.(app.ClusterMesh)
-	if !ok {
-		return nil
-	}
-	settings, err := m.ClusterSettings(c.Ctx)
+	settings, err := c.Mesh.ClusterSettings(c.Ctx)
 	if err != nil {
 		return c.Ctx.Err() // the mesh does it anyway
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/disk"
 	"github.com/tunemesh/tunemesh/cli/table"
@@ -215,7 +216,7 @@ func completeArtifacts(a *app.App) cobra.CompletionFunc {
 		if len(args) == 0 {
 			return a.Completions(cmd, args, typed, app.JobIDs), cobra.ShellCompDirectiveNoFileComp
 		}
-		names := func(ctx context.Context, m app.Mesh, args []string) ([]string, error) {
+		names := func(ctx context.Context, m *client.Client, args []string) ([]string, error) {
 			list, err := m.Artifacts(ctx, args[0])
 			var out []string
 			for _, a := range list {

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/table"
 	"github.com/tunemesh/tunemesh/internal/human"
@@ -102,7 +103,7 @@ func completeCheckpoints(a *app.App) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		list := app.Completer(app.JobIDs)
 		if len(args) > 0 {
-			list = func(ctx context.Context, m app.Mesh, args []string) ([]string, error) {
+			list = func(ctx context.Context, m *client.Client, args []string) ([]string, error) {
 				job, err := m.Job(ctx, args[0])
 				var out []string
 				for _, k := range checkpointsOf(job) {

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/table"
 	"github.com/tunemesh/tunemesh/internal/human"
@@ -143,7 +144,7 @@ checkpoints, metrics and events. Its dataset and base model stay. Jobs that cont
 adapter use it.`,
 		Example: `  tunemesh job delete job_01JDCK3V5W8M2N4P6Q7R8S9T0V`,
 		Args:    app.ExactArgs("JOB"),
-	}, app.Jobs, "continue to train its adapter", app.JobIDsIn(api.JobSucceeded, api.JobFailed, api.JobCancelled), app.Deleter.DeleteJob)
+	}, app.Jobs, "continue to train its adapter", app.JobIDsIn(api.JobSucceeded, api.JobFailed, api.JobCancelled), (*client.Client).DeleteJob)
 }
 
 func jobEdit(a *app.App) *cobra.Command {

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/table"
 	"github.com/tunemesh/tunemesh/internal/human"
@@ -122,7 +123,7 @@ func modelDelete(a *app.App) *cobra.Command {
 		Long:    "Delete a base model. This requires the role admin. Files that it shares with other models stay.",
 		Example: `  tunemesh model delete smollm2`,
 		Args:    app.ExactArgs("NAME"),
-	}, app.Models, "fine-tune it", app.ModelNames, app.Deleter.DeleteModel)
+	}, app.Models, "fine-tune it", app.ModelNames, (*client.Client).DeleteModel)
 }
 
 func modelEdit(a *app.App) *cobra.Command {

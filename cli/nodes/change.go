@@ -8,12 +8,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/format"
 )
 
 // nodeVerb returns a command that changes one node.
-func nodeVerb(a *app.App, use, short, long, done string, change func(*app.Call, context.Context, app.ClusterMesh, string) (api.Node, error)) *cobra.Command {
+func nodeVerb(a *app.App, use, short, long, done string, change func(*client.Client, context.Context, string) (api.Node, error)) *cobra.Command {
 	return &cobra.Command{
 		Use:               use + " NODE",
 		Short:             short,
@@ -21,12 +22,12 @@ func nodeVerb(a *app.App, use, short, long, done string, change func(*app.Call, 
 		Example:           "  tunemesh node " + use + " node_5f0c2b9a7e31",
 		Args:              app.ExactArgs("NODE"),
 		ValidArgsFunction: a.Complete(app.NodeIDs),
-		RunE: a.OnCluster(func(c *app.Call, m app.ClusterMesh) error {
+		RunE: a.Online(func(c *app.Call) error {
 			n, err := findNode(c, c.Args[0])
 			if err != nil {
 				return err
 			}
-			changed, err := change(c, c.Ctx, m, n.ID)
+			changed, err := change(c.Mesh, c.Ctx, n.ID)
 			if err != nil {
 				return err
 			}
@@ -40,23 +41,20 @@ func nodeVerb(a *app.App, use, short, long, done string, change func(*app.Call, 
 }
 
 func nodeJoining(a *app.App) []*cobra.Command {
+	cordon := func(drain bool) func(*client.Client, context.Context, string) (api.Node, error) {
+		return func(mesh *client.Client, ctx context.Context, id string) (api.Node, error) {
+			return mesh.DrainNode(ctx, id, drain)
+		}
+	}
 	return []*cobra.Command{
 		nodeVerb(a, "approve", "Approve a new node", "Allow a new or rejected node to run attempts.", "is approved.",
-			func(_ *app.Call, ctx context.Context, m app.ClusterMesh, id string) (api.Node, error) {
-				return m.ApproveNode(ctx, id)
-			}),
+			(*client.Client).ApproveNode),
 		nodeVerb(a, "reject", "Reject a node", "Place no attempts on a node until it is approved. Running attempts continue until they end.", "is rejected.",
-			func(_ *app.Call, ctx context.Context, m app.ClusterMesh, id string) (api.Node, error) {
-				return m.RejectNode(ctx, id)
-			}),
+			(*client.Client).RejectNode),
 		nodeVerb(a, "cordon", "Stop placing attempts on a node", "Stop placing attempts on a node. Running attempts continue until they end.", "accepts no new attempts.",
-			func(c *app.Call, ctx context.Context, _ app.ClusterMesh, id string) (api.Node, error) {
-				return c.Mesh.DrainNode(ctx, id, true)
-			}),
+			cordon(true)),
 		nodeVerb(a, "uncordon", "Place attempts on a node again", "Place attempts on a cordoned or drained node again.", "accepts attempts again.",
-			func(c *app.Call, ctx context.Context, _ app.ClusterMesh, id string) (api.Node, error) {
-				return c.Mesh.DrainNode(ctx, id, false)
-			}),
+			cordon(false)),
 		nodeRemove(a),
 	}
 }
@@ -67,8 +65,8 @@ func nodeRemove(a *app.App) *cobra.Command {
 
 If something runs on the node, drain it first: tunemesh node drain ID --wait. If the node is gone
 for good, use --force: its stages continue on other nodes at once, from their last checkpoints.`, "is removed.",
-		func(_ *app.Call, ctx context.Context, m app.ClusterMesh, id string) (api.Node, error) {
-			return api.Node{ID: id}, m.RemoveNode(ctx, id, force)
+		func(mesh *client.Client, ctx context.Context, id string) (api.Node, error) {
+			return api.Node{ID: id}, mesh.RemoveNode(ctx, id, force)
 		})
 	remove.Flags().BoolVar(&force, "force", false, "remove a node that is gone, and move its stages to other nodes now")
 	return remove
@@ -87,7 +85,7 @@ until they end. The members of other workspaces do not see the node any more. Wi
   tunemesh node limit ws-anna --all`,
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: a.Complete(app.NodeIDs),
-		RunE: a.OnWorkspaces(func(c *app.Call, m app.WorkspaceMesh) error {
+		RunE: a.Online(func(c *app.Call) error {
 			names := c.Args[1:]
 			if all == (len(names) > 0) {
 				return app.Usage(c.Cmd, "name one or more workspaces, or use --all")
@@ -96,7 +94,7 @@ until they end. The members of other workspaces do not see the node any more. Wi
 			if err != nil {
 				return err
 			}
-			if n, err = m.LimitNode(c.Ctx, n.ID, names); err != nil {
+			if n, err = c.Mesh.LimitNode(c.Ctx, n.ID, names); err != nil {
 				return err
 			}
 			switch {

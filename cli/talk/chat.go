@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/disk"
@@ -45,7 +46,7 @@ With --json: an object for each answer.`,
 			}
 			return app.Surplus(c, args, 2)
 		},
-		ValidArgsFunction: a.Complete(func(ctx context.Context, m app.Mesh, args []string) ([]string, error) {
+		ValidArgsFunction: a.Complete(func(ctx context.Context, m *client.Client, args []string) ([]string, error) {
 			models, err1 := app.ModelNames(ctx, m, args)
 			jobs, err2 := app.JobIDs(ctx, m, args)
 			return append(jobs, models...), errors.Join(err1, err2)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/view"
 )
@@ -34,7 +35,7 @@ type Options struct {
 // Job shows a job until it ends and returns its final state. It draws a live view in
 // a terminal and writes plain lines elsewhere. If the server is unreachable, it waits.
 // When ctx ends, Watch returns its error; the job keeps running.
-func Job(ctx context.Context, m app.Watched, jobID string, o Options) (api.JobDetail, error) {
+func Job(ctx context.Context, m *client.Client, jobID string, o Options) (api.JobDetail, error) {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
@@ -51,7 +52,7 @@ func Job(ctx context.Context, m app.Watched, jobID string, o Options) (api.JobDe
 
 // watcher combines a job's events and its polled state in one view.
 type watcher struct {
-	mesh  app.Watched
+	mesh  *client.Client
 	id    string
 	o     Options
 	show  show
@@ -234,12 +235,9 @@ const loadEvery = 4
 
 // busy returns the nodes that run stages of a job, at most three to keep the view short.
 func (w *watcher) busy(ctx context.Context, job api.JobDetail) []api.Node {
-	mesh, ok := w.mesh.(interface {
-		Node(ctx context.Context, id string) (api.Node, error)
-	})
 	var ids []string
 	for _, s := range job.Stages {
-		if ok && len(ids) < 3 && s.State == api.StageRunning && s.NodeID != "" && !slices.Contains(ids, s.NodeID) {
+		if len(ids) < 3 && s.State == api.StageRunning && s.NodeID != "" && !slices.Contains(ids, s.NodeID) {
 			ids = append(ids, s.NodeID)
 		}
 	}
@@ -248,7 +246,7 @@ func (w *watcher) busy(ctx context.Context, job api.JobDetail) []api.Node {
 	}
 	w.load = nodeLoads{ids: ids, at: time.Now()}
 	for _, id := range ids {
-		if n, err := mesh.Node(ctx, id); err == nil {
+		if n, err := w.mesh.Node(ctx, id); err == nil {
 			w.load.nodes = append(w.load.nodes, n)
 		}
 	}
