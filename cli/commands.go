@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"slices"
-
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/cli/accounts"
@@ -17,22 +15,38 @@ import (
 	"github.com/tunemesh/tunemesh/cli/talk"
 )
 
-// Commands returns the client commands for the program's root command. Pass the
-// error of an execution to Report, which prints it and returns the exit code.
+// Commands returns the client commands for the program's root command, which app.Run runs.
 func Commands(o app.Options) []*cobra.Command {
 	a := app.New(o)
-	commands := []*cobra.Command{datasets.Command(a), jobs.Command(a), nodes.Command(a), jobs.ArtifactCommand(a), models.Command(a), jobs.CheckpointCommand(a), cluster.StorageCommand(a), cluster.GCCommand(a), cluster.StatusCommand(a), backups.SnapshotCommand(a), backups.Command(a), cluster.AuditCommand(a), cluster.Command(a), accounts.TokenCommand(a), accounts.UserCommand(a), accounts.WorkspaceCommand(a), accounts.LoginCommand(a), accounts.LogoutCommand(a), talk.DeploymentCommand(a), cluster.EventsCommand(a), accounts.OpenCommand(a), ai.Command(a), ai.MCPCommand(a), cluster.VersionCommand(a)}
+	commands := []*cobra.Command{datasets.Command(a), jobs.Command(a), models.Command(a), talk.DeploymentCommand(a)}
+	for _, c := range commands {
+		a.WorkspaceFlag(c)
+	}
+	commands = append(commands,
+		jobs.ArtifactCommand(a), jobs.CheckpointCommand(a), nodes.Command(a), ai.Command(a), ai.MCPCommand(a),
+		cluster.Command(a), cluster.StatusCommand(a), cluster.StorageCommand(a), cluster.GCCommand(a),
+		cluster.EventsCommand(a), cluster.AuditCommand(a), cluster.VersionCommand(a), backups.Command(a), backups.SnapshotCommand(a),
+		accounts.LoginCommand(a), accounts.LogoutCommand(a), accounts.OpenCommand(a),
+		accounts.UserCommand(a), accounts.TokenCommand(a), accounts.WorkspaceCommand(a),
+	)
 	if a.Load != nil {
 		commands = append(commands, talk.ChatCommand(a))
 	}
 	for _, c := range commands {
-		if slices.Contains([]string{"dataset", "job", "model", "deployment"}, c.Name()) {
-			a.WorkspaceFlag(c)
-		}
-		flags := c.PersistentFlags()
-		a.MeshFlags(flags)
-		flags.BoolVar(&a.JSON, "json", false, "print the API's answer as JSON; streams print one object per line")
+		a.MeshFlags(c.PersistentFlags())
+		c.PersistentFlags().BoolVar(&a.JSON, "json", false, "print the API's response as JSON; streams print one object per line")
+		checkArgs(c)
 		app.Prepare(c)
 	}
 	return commands
+}
+
+// checkArgs makes each command check its arguments against its usage line, unless it has its own check.
+func checkArgs(c *cobra.Command) {
+	if c.Args == nil && !c.HasSubCommands() {
+		c.Args = app.ArgsOf(c.Use)
+	}
+	for _, child := range c.Commands() {
+		checkArgs(child)
+	}
 }

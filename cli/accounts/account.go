@@ -1,6 +1,7 @@
 package accounts
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"os"
@@ -78,16 +79,11 @@ func trust(c *app.Call, target app.Context, fingerprint string) ([]byte, error) 
 	if err != nil || ca == nil {
 		return nil, err
 	}
-	in, terminal := c.Terminal()
-	if !terminal {
+	if _, terminal := c.Terminal(); !terminal {
 		return nil, app.Invalid("add --ca "+hex.EncodeToString(ca)+" if this is the right one; the server prints it at its start", "the mesh has its own certificate authority, which this machine does not know")
 	}
-	fmt.Fprintf(c.Err, "This mesh has its own certificate authority, which this machine does not know yet. Its fingerprint:\n\n  %x\n\nThe server prints the same one when it starts.\nIs it the right one? [y/N] ", ca)
-	answer, err := app.ReadLine(in)
-	if err != nil {
-		return nil, err
-	}
-	if !slices.Contains([]string{"y", "yes"}, strings.ToLower(answer)) {
+	fmt.Fprintf(c.Err, "This mesh has its own certificate authority, which this machine does not know yet. Its fingerprint:\n\n  %x\n\nThe server prints the same one when it starts.\n", ca)
+	if !c.Confirm("Is it the right one?") {
 		return nil, &app.Error{Code: app.ExitRefused, Title: "not logged in"}
 	}
 	return ca, nil
@@ -103,7 +99,6 @@ access token is only forgotten; admins can end it with "tunemesh token revoke". 
 --json: {"server"}.`,
 		Example: `  tunemesh logout
   tunemesh logout https://mesh.example.org`,
-		Args: app.AtMost(1),
 		RunE: a.Offline(func(c *app.Call) error { return logOut(c) }),
 	}
 }
@@ -117,15 +112,11 @@ func logOut(c *app.Call) error {
 	if err != nil {
 		return err
 	}
-	servers := append(slices.Clone(c.Args), c.Servers...)
-	if len(servers) == 0 {
-		servers = saved.Servers()
-	}
-	i := slices.IndexFunc(saved.All(), func(l app.Context) bool {
-		return len(servers) > 0 && slices.Contains(l.Servers(), strings.TrimRight(servers[0], "/"))
-	})
+	servers := slices.Concat(c.Args, c.Servers, saved.Servers())
+	wanted := strings.TrimRight(cmp.Or(servers...), "/")
+	i := slices.IndexFunc(saved.All(), func(l app.Context) bool { return slices.Contains(l.Servers(), wanted) })
 	if i < 0 {
-		return &app.Error{Code: app.ExitRefused, Title: "you are not logged in" + to(servers)}
+		return &app.Error{Code: app.ExitRefused, Title: "you are not logged in" + app.If(wanted == "", "", " to "+app.Clip(wanted))}
 	}
 	login := saved.All()[i]
 	if login.Refresh != "" {
@@ -144,19 +135,10 @@ func logOut(c *app.Call) error {
 	if err != nil {
 		return fmt.Errorf("the login is forgotten on this machine, but the server could not end it: %w", err)
 	}
-	if c.JSON {
-		return c.PrintJSON(map[string]string{"server": server})
-	}
-	fmt.Fprintf(c.Out, "Logged out of %s.\n", server)
-	if login.Refresh == "" {
-		fmt.Fprintln(c.Err, "The access token itself is still valid.")
-	}
-	return nil
-}
-
-func to(servers []string) string {
-	if len(servers) == 0 {
-		return ""
-	}
-	return " to " + app.Clip(servers[0])
+	return c.Result(map[string]string{"server": server}, nil, func() {
+		c.Printf("Logged out of %s.\n", server)
+		if login.Refresh == "" {
+			fmt.Fprintln(c.Err, "The access token itself is still valid.")
+		}
+	})
 }

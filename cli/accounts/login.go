@@ -1,7 +1,6 @@
 package accounts
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -41,7 +40,6 @@ With --json: {"server", "path"}.`,
 		Example: `  tunemesh login https://mesh.example.org
   tunemesh login https://mesh.example.org --email anna@example.org
   tunemesh login https://mesh.example.org < token.txt`,
-		Args: app.AtMost(1),
 		RunE: a.Offline(func(c *app.Call) error { return logIn(c, f) }),
 	}
 	c.Flags().StringVar(&f.email, "email", "", "log in with this e-mail address and a password")
@@ -91,17 +89,13 @@ func logIn(c *app.Call, f loginFlags) error {
 	if err := app.SaveContext(path, target); err != nil {
 		return err
 	}
-	if err := saveMark(path, target.Servers(), mark); err != nil {
-		return err
-	}
-	if c.JSON {
-		return c.PrintJSON(map[string]string{"server": target.Server, "path": path})
-	}
-	fmt.Fprintf(c.Out, "Logged in to %s%s. Saved in %s.\n", target.Servers()[0], loggedInAs(c), path)
-	if len(others) > 0 {
-		fmt.Fprintf(c.Out, "If it does not answer, commands use %s.\n", strings.Join(others, " or "))
-	}
-	return nil
+	err := saveMark(path, target.Servers(), mark)
+	return c.Result(map[string]string{"server": target.Server, "path": path}, err, func() {
+		c.Printf("Logged in to %s%s. Saved in %s.\n", target.Servers()[0], loggedInAs(c), path)
+		if len(others) > 0 {
+			c.Printf("If it does not answer, commands use %s.\n", strings.Join(others, " or "))
+		}
+	})
 }
 
 // loggedInAs says who has logged in.

@@ -21,24 +21,19 @@ once, for 10 minutes. On a machine without a screen, open the printed link on an
 With --json: {"url", "code", "expires_at"}.`,
 		Example: `  tunemesh open
   tunemesh open --print`,
-		Args: app.NoArgs,
 		RunE: a.Online(func(c *app.Call) error {
 			code, err := c.Mesh.CreateSignInCode(c.Ctx)
 			if err != nil {
 				return err
 			}
-			target, err := c.Target()
-			if err != nil {
-				return err
-			}
-			link := api.SignInLink(target.Servers()[0], code)
+			link := api.SignInLink(c.Login.Servers()[0], code)
 			if c.JSON {
 				return c.PrintJSON(struct {
 					URL string `json:"url"`
 					api.SignInCode
 				}{link, code})
 			}
-			fmt.Fprintln(c.Out, link)
+			c.Println(link)
 			if !printOnly && c.Screen.Terminal && browse(a, link) != nil {
 				fmt.Fprintln(c.Err, "No browser found here: open the link yourself.")
 			}

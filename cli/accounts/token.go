@@ -1,17 +1,20 @@
 package accounts
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
@@ -48,8 +51,7 @@ stores only hashes of tokens.`,
 }
 
 func tokenCreate(a *app.App) *cobra.Command {
-	r := api.TokenRequest{Role: api.RoleNode}
-	role := string(api.RoleNode)
+	var r api.TokenRequest
 	c := &cobra.Command{
 		Use:   "create",
 		Short: "Create a token",
@@ -63,18 +65,12 @@ With --json: api.TokenReply, with the printed command as "command".`,
 		Example: `  tunemesh token create --role node --ttl 1h --uses 1
   tunemesh token create --role server --uses 1
   tunemesh token create --role user --name nightly-training --workspace vision`,
-		Args: app.NoArgs,
 		RunE: a.Online(func(c *app.Call) error {
-			r.Role = api.Role(role)
 			reply, err := c.Mesh.CreateToken(c.Ctx, r)
 			if err != nil {
 				return err
 			}
-			target, err := c.Target()
-			if err != nil {
-				return err
-			}
-			address, remark := reachable(target.Servers(), reply.Servers)
+			address, remark := reachable(c.Login.Servers(), reply.Servers)
 			line := joinLine(reply, address)
 			if c.JSON {
 				return c.PrintJSON(struct {
@@ -84,7 +80,7 @@ With --json: api.TokenReply, with the printed command as "command".`,
 				}{reply, line, remark})
 			}
 			if line == "" {
-				fmt.Fprintln(c.Out, reply.Token)
+				c.Println(reply.Token)
 				return nil
 			}
 			if expires := reply.Info.ExpiresAt; r.TTL == "" && !expires.IsZero() {
@@ -93,19 +89,19 @@ With --json: api.TokenReply, with the printed command as "command".`,
 			if remark != "" {
 				fmt.Fprintln(c.Err, format.Indent("Note: ", remark, table.DefaultWidth))
 			}
-			fmt.Fprintln(c.Out, line)
+			c.Println(line)
 			return nil
 		}),
 	}
 	f := c.Flags()
-	f.StringVar(&role, "role", role, "node, server, metrics, viewer, user or admin")
+	f.StringVar((*string)(&r.Role), "role", string(api.RoleNode), "node, server, metrics, viewer, user or admin")
 	f.StringVar(&r.Name, "name", "", "name shown by token list")
 	f.StringVar(&r.Workspace, "workspace", "", "`name` of the only workspace for a token of the role user or viewer (default: all your workspaces; with --program the workspace default)")
 	f.StringVar(&r.TTL, "ttl", "", "lifetime, such as 24h, or never (default: 24h for node and server, never for others)")
 	f.BoolVar(&r.Program, "program", false, "the token belongs to a program and not to your account; for admins")
 	app.NaturalVar(c, &r.MaxUses, "uses", 0, "how many machines can join with the token; 0 for any number")
 	f.BoolVar(&r.Unlimited, "unlimited", false, "exempt the token from the rate limits, for a program that sends many requests")
-	_ = c.RegisterFlagCompletionFunc("role", app.Fixed("node", "server", "metrics", "viewer", "user", "admin"))
+	app.Choices(c, "role", "node", "server", "metrics", "viewer", "user", "admin")
 	return c
 }
 
@@ -142,13 +138,7 @@ func reachable(used, servers []string) (address, remark string) {
 			return s, fmt.Sprintf("you are connected through a loopback address, which other machines cannot use; the command below has the advertised address %s", s)
 		}
 	}
-	if len(servers) > 0 {
-		address = servers[0]
-	}
-	if len(used) > 0 {
-		address = used[0]
-	}
-	return address, "all servers of this mesh have loopback addresses, so the command below works only on this machine; to add other machines, start the control plane with an --http-addr or --advertise that they can reach"
+	return cmp.Or(slices.Concat(used, servers)...), "all servers of this mesh have loopback addresses, so the command below works only on this machine; to add other machines, start the control plane with an --http-addr or --advertise that they can reach"
 }
 
 func loopback(server string) bool {
@@ -179,7 +169,6 @@ func tokenList(a *app.App) *cobra.Command {
 		Short:   "List the tokens",
 		Long:    "List the tokens, newest first. Secrets are not shown: only their hashes are stored.\nWith --json: an array of api.Token.",
 		Example: `  tunemesh token list`,
-		Args:    app.NoArgs,
 		RunE: a.Online(func(c *app.Call) error {
 			list, err := c.Mesh.Tokens(c.Ctx)
 			return app.Listing[api.Token]{
@@ -195,7 +184,7 @@ func tokenList(a *app.App) *cobra.Command {
 							expires = "expired"
 						}
 					}
-					return []string{token.ID, token.Name, string(token.Role), used, expires, human.Age(token.CreatedAt, c.Now())}
+					return []string{token.ID, token.Name, string(token.Role), used, expires, c.Age(token.CreatedAt)}
 				},
 			}.Print(c, list, err)
 		}),
@@ -209,18 +198,25 @@ func tokenRevoke(a *app.App) *cobra.Command {
 		Long: "Revoke a token, and the tokens, sessions and invitations that were made with it.\n" +
 			"Nodes that joined with it remain; see tunemesh node reject and tunemesh node remove.\nWith --json: {\"revoked\": ID}.",
 		Example: `  tunemesh token revoke q7f3k2m5x4ab`,
-		Args:    app.ExactArgs("ID"),
 		RunE: a.Online(func(c *app.Call) error {
-			if err := c.Mesh.RevokeToken(c.Ctx, c.Args[0]); err != nil {
-				return err
+			err := c.Mesh.RevokeToken(c.Ctx, c.Args[0])
+			if client.IsNotFound(err) {
+				err = noToken(c, err)
 			}
-			if c.JSON {
-				return c.PrintJSON(map[string]string{"revoked": c.Args[0]})
-			}
-			fmt.Fprintf(c.Out, "Revoked %s.\n", app.Clip(c.Args[0]))
-			return nil
+			return c.Say(map[string]string{"revoked": c.Args[0]}, err, "Revoked %s.", app.Clip(c.Args[0]))
 		}),
 	}
+}
+
+// noToken adds a hint to the error about an unknown token: people often write its name.
+func noToken(c *app.Call, err error) error {
+	f := app.Explain(err)
+	f.Cause, f.Hint = err, "write the ID of the token; `tunemesh token list` shows it"
+	list, _ := c.Mesh.Tokens(c.Ctx)
+	if i := slices.IndexFunc(list, func(t api.Token) bool { return t.Name == c.Args[0] }); i >= 0 {
+		f.Hint = "that is the name of a token; write its ID: tunemesh token revoke " + list[i].ID
+	}
+	return f
 }
 
 func tokenNewCluster(a *app.App) *cobra.Command {
@@ -234,14 +230,9 @@ The cluster's CA, the keys between servers and the first admin token are derived
 Protect it like a root password.
 With --json: {"cluster_secret"}.`,
 		Example: `  umask 077; tunemesh token new-cluster > cluster.secret`,
-		Args:    app.NoArgs,
 		RunE: a.Offline(func(c *app.Call) error {
 			secret := c.NewClusterSecret()
-			if c.JSON {
-				return c.PrintJSON(map[string]string{"cluster_secret": secret})
-			}
-			fmt.Fprintln(c.Out, secret)
-			return nil
+			return c.Say(map[string]string{"cluster_secret": secret}, nil, "%s", secret)
 		}),
 	}
 }
@@ -256,21 +247,13 @@ from the cluster secret, so this command needs no server, and agents can be prep
 With --json: {"token"}.`,
 		Example: `  tunemesh token initial cluster.secret | tunemesh login https://10.0.0.5:7700
   tunemesh token initial --role node cluster.secret > node.token`,
-		Args: app.ExactArgs("CLUSTER_SECRET_FILE"),
 		RunE: a.Offline(func(c *app.Call) error {
 			data, err := os.ReadFile(c.Args[0])
 			if err != nil {
 				return fmt.Errorf("read the cluster secret: %w", err)
 			}
 			token, err := c.InitialToken(string(data), api.Role(role))
-			if err != nil {
-				return err
-			}
-			if c.JSON {
-				return c.PrintJSON(map[string]string{"token": token})
-			}
-			fmt.Fprintln(c.Out, token)
-			return nil
+			return c.Say(map[string]string{"token": token}, err, "%s", token)
 		}),
 	}
 	c.Flags().StringVar(&role, "role", role, "`role` of the token: admin or node")

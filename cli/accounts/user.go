@@ -1,7 +1,7 @@
 package accounts
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -12,7 +12,6 @@ import (
 	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/table"
-	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 func UserCommand(a *app.App) *cobra.Command {
@@ -43,27 +42,17 @@ With --json: api.UserReply, with the link as "link".`,
 		Example: `  tunemesh user invite anna@example.org --name Anna
   tunemesh user invite ben@example.org --workspace vision:viewer
   tunemesh user invite --admin`,
-		Args: app.AtMost(1),
 		RunE: a.Online(func(c *app.Call) error {
 			for _, w := range workspaces {
 				name, role, _ := strings.Cut(w, ":")
-				if role == "" {
-					role = string(api.MemberEditor)
-				}
-				r.Memberships = append(r.Memberships, api.Membership{Workspace: name, Role: api.MemberRole(role)})
+				r.Memberships = append(r.Memberships, api.Membership{Workspace: name, Role: cmp.Or(api.MemberRole(role), api.MemberEditor)})
 			}
-			if len(c.Args) == 1 {
-				r.Email = c.Args[0]
-			}
+			r.Email = c.Arg(0)
 			out, err := invite(c, r)
 			if err != nil {
 				return err
 			}
-			target, err := c.Target()
-			if err != nil {
-				return err
-			}
-			link := api.InvitationLink(target.Servers()[0], *out.Invitation)
+			link := api.InvitationLink(c.Login.Servers()[0], *out.Invitation)
 			if c.JSON {
 				return c.PrintJSON(struct {
 					api.UserReply
@@ -71,7 +60,7 @@ With --json: api.UserReply, with the link as "link".`,
 				}{out, link})
 			}
 			fmt.Fprintf(c.Err, "This link works once, until %s:\n", out.Invitation.ExpiresAt.In(c.Location()).Format("2 January 15:04"))
-			fmt.Fprintln(c.Out, link)
+			c.Println(link)
 			return nil
 		}),
 	}
@@ -109,13 +98,12 @@ func userList(a *app.App) *cobra.Command {
 		Short:   "List the accounts",
 		Long:    "List the accounts.\nWith --json: an array of api.User.",
 		Example: `  tunemesh user list`,
-		Args:    app.NoArgs,
 		RunE: a.Online(func(c *app.Call) error {
 			list, err := c.Mesh.Users(c.Ctx)
 			return app.Listing[api.User]{
 				Columns: []table.Column{{Title: "EMAIL", Shrink: 12}, {Title: "NAME", Shrink: 8}, {Title: "ROLE"}, {Title: "STATUS"}, {Title: "LAST SIGN-IN", Right: true}},
 				Row: func(u api.User) []string {
-					return []string{emailOf(u), u.Name, roleOf(u), statusOf(u), human.Age(u.SignedInAt, c.Now())}
+					return []string{emailOf(u), u.Name, roleOf(u), statusOf(u), c.Age(u.SignedInAt)}
 				},
 			}.Print(c, list, err)
 		}),
@@ -123,19 +111,9 @@ func userList(a *app.App) *cobra.Command {
 }
 
 // emailOf returns an address or the id, which commands accept too.
-func emailOf(u api.User) string {
-	if u.Email == "" {
-		return u.ID
-	}
-	return u.Email
-}
+func emailOf(u api.User) string { return cmp.Or(u.Email, u.ID) }
 
-func roleOf(u api.User) string {
-	if u.Admin {
-		return "admin"
-	}
-	return "user"
-}
+func roleOf(u api.User) string { return app.If(u.Admin, "admin", "user") }
 
 func statusOf(u api.User) string {
 	switch {
@@ -153,31 +131,19 @@ func userShow(a *app.App) *cobra.Command {
 		Short:   "Show an account, by default your own",
 		Long:    "Show an account, by default your own with its workspaces and sessions.\nWith --json: api.User, or api.Profile for your own.",
 		Example: "  tunemesh user show\n  tunemesh user show anna@example.org",
-		Args:    app.AtMost(1),
 		RunE: a.Online(func(c *app.Call) error {
-			var p api.Profile
-			var err error
 			if len(c.Args) == 1 {
-				p.User, err = c.Mesh.User(c.Ctx, c.Args[0])
-			} else {
-				p, err = c.Mesh.Profile(c.Ctx)
+				u, err := c.Mesh.User(c.Ctx, c.Args[0])
+				return c.Result(u, err, func() { printUser(c, api.Profile{User: u}) })
 			}
-			switch {
-			case err != nil:
-				return err
-			case c.JSON && len(c.Args) == 1:
-				return c.PrintJSON(p.User)
-			case c.JSON:
-				return c.PrintJSON(p)
-			}
-			printUser(c, p)
-			return nil
+			p, err := c.Mesh.Profile(c.Ctx)
+			return c.Result(p, err, func() { printUser(c, p) })
 		}),
 	}
 }
 
 func printUser(c *app.Call, p api.Profile) {
-	f := app.Facts{C: c}
+	f := c.Facts()
 	f.Add("Name", p.Name)
 	f.Add("E-mail", p.Email)
 	f.Add("ID", p.ID)
@@ -189,17 +155,12 @@ func printUser(c *app.Call, p api.Profile) {
 	}
 	f.Add("Signs in with", strings.Join(ways, " and "))
 	f.Add("Created", c.When(p.CreatedAt))
-	if !p.SignedInAt.IsZero() {
-		f.Add("Last sign-in", c.When(p.SignedInAt))
-	}
+	f.AddIf(!p.SignedInAt.IsZero(), "Last sign-in", c.When(p.SignedInAt))
 	for _, w := range p.Memberships {
 		f.Add("Workspace", w.Workspace+", "+string(w.Role))
 	}
 	for _, s := range p.Sessions {
-		here := ""
-		if s.ID == p.SessionID {
-			here = " (this one)"
-		}
+		here := app.If(s.ID == p.SessionID, " (this one)", "")
 		f.Add("Session", s.Name+here+", since "+c.When(s.CreatedAt))
 	}
 	f.Print()
@@ -208,34 +169,21 @@ func printUser(c *app.Call, p api.Profile) {
 // userChange returns a command that changes the account in its first argument.
 func userChange(a *app.App, c *cobra.Command, change func(*app.Call) (api.UserChange, error), said string) *cobra.Command {
 	c.Long = c.Short + ".\nWith --json: api.User."
-	c.Args = app.ExactArgs("EMAIL")
-	c.ValidArgsFunction = a.Complete(userEmails)
+	c.ValidArgsFunction = a.Complete(users)
 	c.RunE = a.Online(func(c *app.Call) error {
 		want, err := change(c)
 		if err != nil {
 			return err
 		}
 		u, err := c.Mesh.ChangeUser(c.Ctx, c.Args[0], want)
-		if err != nil {
-			return err
-		}
-		if c.JSON {
-			return c.PrintJSON(u)
-		}
-		fmt.Fprintf(c.Out, said+"\n", app.Clip(emailOf(u)))
-		return nil
+		return c.Say(u, err, said, app.Clip(emailOf(u)))
 	})
 	return c
 }
 
-func userEmails(ctx context.Context, mesh *client.Client, _ []string) ([]string, error) {
-	list, err := mesh.Users(ctx)
-	var out []string
-	for _, u := range list {
-		out = append(out, emailOf(u)+"\t"+u.Name)
-	}
-	return out, err
-}
+var users = app.KindOf("user", nil, (*client.Client).Users, func(_ *app.Call, u api.User) app.Named {
+	return app.Named{ID: emailOf(u), Label: u.Name}
+})
 
 func userEdit(a *app.App) *cobra.Command {
 	var name, email string
@@ -247,17 +195,7 @@ func userEdit(a *app.App) *cobra.Command {
   tunemesh user edit anna@example.org --admin=false
   tunemesh user edit anna@example.org --email anna.meyer@example.org`,
 	}, func(c *app.Call) (api.UserChange, error) {
-		var out api.UserChange
-		changed := c.Cmd.Flags().Changed
-		if changed("name") {
-			out.Name = &name
-		}
-		if changed("email") {
-			out.Email = &email
-		}
-		if changed("admin") {
-			out.Admin = &admin
-		}
+		out := api.UserChange{Name: app.Given(c, "name", name), Email: app.Given(c, "email", email), Admin: app.Given(c, "admin", admin)}
 		if out == (api.UserChange{}) {
 			return out, app.Usage(c.Cmd, "nothing to change: see the flags")
 		}
@@ -283,17 +221,10 @@ func userDelete(a *app.App) *cobra.Command {
 		Short:             "Delete an account",
 		Long:              "Delete an account with its sessions and tokens. What its owner has created stays.\nWith --json: {\"deleted\": EMAIL}.",
 		Example:           `  tunemesh user delete anna@example.org`,
-		Args:              app.ExactArgs("EMAIL"),
-		ValidArgsFunction: a.Complete(userEmails),
+		ValidArgsFunction: a.Complete(users),
 		RunE: a.Online(func(c *app.Call) error {
-			if err := c.Mesh.DeleteUser(c.Ctx, c.Args[0]); err != nil {
-				return err
-			}
-			if c.JSON {
-				return c.PrintJSON(map[string]string{"deleted": c.Args[0]})
-			}
-			fmt.Fprintf(c.Out, "Deleted %s.\n", app.Clip(c.Args[0]))
-			return nil
+			err := c.Mesh.DeleteUser(c.Ctx, c.Args[0])
+			return c.Say(map[string]string{"deleted": c.Args[0]}, err, "Deleted %s.", app.Clip(c.Args[0]))
 		}),
 	}
 }
@@ -309,8 +240,7 @@ admin. In a pipe it reads the current and the new password from one line each. T
 let somebody choose their password themselves, use "tunemesh user invite". With
 --json: api.User.`,
 		Example:           "  tunemesh user password\n  tunemesh user password anna@example.org",
-		Args:              app.AtMost(1),
-		ValidArgsFunction: a.Complete(userEmails),
+		ValidArgsFunction: a.Complete(users),
 		RunE: a.Online(func(c *app.Call) error {
 			var change api.ProfileChange
 			var err error
@@ -335,14 +265,7 @@ let somebody choose their password themselves, use "tunemesh user invite". With
 				change.Password = &fresh
 				u, err = c.Mesh.ChangeProfile(c.Ctx, change)
 			}
-			if err != nil {
-				return err
-			}
-			if c.JSON {
-				return c.PrintJSON(u)
-			}
-			fmt.Fprintf(c.Out, "Changed the password of %s.\n", app.Clip(emailOf(u)))
-			return nil
+			return c.Say(u, err, "Changed the password of %s.", app.Clip(emailOf(u)))
 		}),
 	}
 }

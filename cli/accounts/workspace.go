@@ -3,9 +3,9 @@ package accounts
 import (
 	"cmp"
 	"fmt"
-	"strconv"
 	"strings"
 
+	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
@@ -42,7 +42,6 @@ func workspaceList(a *app.App) *cobra.Command {
 		Short:   "List your workspaces, with what they use",
 		Long:    "List your workspaces, with what they use of their quotas.\nWith --json: an array of api.WorkspaceInfo.",
 		Example: "  tunemesh workspace list",
-		Args:    app.NoArgs,
 		RunE: a.Online(func(c *app.Call) error {
 			list, err := c.Mesh.Workspaces(c.Ctx)
 			return app.Listing[api.WorkspaceInfo]{
@@ -59,12 +58,7 @@ func workspaceList(a *app.App) *cobra.Command {
 
 // usedOf says what a workspace uses, and what is allowed if there is a limit.
 func usedOf(w api.WorkspaceInfo) (jobs, gpuHours, storage string) {
-	of := func(used, allowed string, limited bool) string {
-		if !limited {
-			return used
-		}
-		return used + " of " + allowed
-	}
+	of := func(used, allowed string, limited bool) string { return used + app.If(limited, " of "+allowed, "") }
 	u, q := w.Use, w.Quota
 	return of(fmt.Sprint(u.RunningJobs), fmt.Sprint(q.RunningJobs), q.RunningJobs > 0),
 		of(fmt.Sprintf("%.1f", u.GPUHours), fmt.Sprintf("%g", q.GPUHours), q.GPUHours > 0),
@@ -77,8 +71,7 @@ func workspaceShow(a *app.App) *cobra.Command {
 		Short:             "Show a workspace, its members and its quota",
 		Long:              "Show a workspace: what is in it, what it uses, and its members.\nWith --json: api.WorkspaceInfo.",
 		Example:           "  tunemesh workspace show vision",
-		Args:              app.ExactArgs("WORKSPACE"),
-		ValidArgsFunction: a.Complete(app.WorkspaceNames),
+		ValidArgsFunction: a.Complete(app.Workspaces),
 		RunE: a.Online(func(c *app.Call) error {
 			w, err := c.Mesh.Workspace(c.Ctx, c.Args[0])
 			return printWorkspace(c, w, err)
@@ -87,31 +80,27 @@ func workspaceShow(a *app.App) *cobra.Command {
 }
 
 func printWorkspace(c *app.Call, w api.WorkspaceInfo, err error) error {
-	if err != nil {
-		return err
-	}
-	if c.JSON {
-		return c.PrintJSON(w)
-	}
-	jobs, gpus, storage := usedOf(w)
-	f := app.Facts{C: c}
-	f.Add("Workspace", w.Name)
-	f.Add("You are", string(w.Role))
-	f.Add("Contains", strings.Join([]string{human.Plural(w.Contents.Jobs, "job"), human.Plural(w.Contents.Datasets, "dataset"), human.Plural(w.Contents.Models, "private model")}, ", "))
-	f.Add("Jobs running", jobs)
-	f.Add("GPU-hours this month", gpus)
-	f.Add("Storage", storage)
-	f.Print()
-	if len(w.Members) == 0 {
-		fmt.Fprintf(c.Err, "No members yet. Add one: tunemesh workspace add %s E-MAIL --role editor\n", w.Name)
-		return nil
-	}
-	fmt.Fprintln(c.Out)
-	t := table.Table{Columns: []table.Column{{Title: "MEMBER", Shrink: 12}, {Title: "E-MAIL", Shrink: 12}, {Title: "ROLE"}}}
-	for _, member := range w.Members {
-		t.Row(cmp.Or(member.Name, member.UserID), member.Email, string(member.Role))
-	}
-	return c.Table(&t)
+	return c.Result(w, err, func() {
+		jobs, gpus, storage := usedOf(w)
+		f := c.Facts()
+		f.Add("Workspace", w.Name)
+		f.Add("You are", string(w.Role))
+		f.Add("Contains", strings.Join([]string{human.Plural(w.Contents.Jobs, "job"), human.Plural(w.Contents.Datasets, "dataset"), human.Plural(w.Contents.Models, "private model")}, ", "))
+		f.Add("Jobs running", jobs)
+		f.Add("GPU-hours this month", gpus)
+		f.Add("Storage", storage)
+		f.Print()
+		if len(w.Members) == 0 {
+			fmt.Fprintf(c.Err, "No members yet. Add one: tunemesh workspace add %s E-MAIL --role editor\n", w.Name)
+			return
+		}
+		c.Println()
+		t := table.Table{Columns: []table.Column{{Title: "MEMBER", Shrink: 12}, {Title: "E-MAIL", Shrink: 12}, {Title: "ROLE"}}}
+		for _, member := range w.Members {
+			t.Row(cmp.Or(member.Name, member.UserID), member.Email, string(member.Role))
+		}
+		c.Table(&t)
+	})
 }
 
 // quotaFlags are the limits of a workspace on the command line.
@@ -128,37 +117,18 @@ func (q *quotaFlags) define(c *cobra.Command) {
 }
 
 // change returns the limits that were given.
-func (q *quotaFlags) change(c *cobra.Command) (api.QuotaChange, error) {
-	var out api.QuotaChange
-	if c.Flags().Changed("running-jobs") {
-		out.RunningJobs = &q.jobs
+func (q *quotaFlags) change(c *app.Call) (api.QuotaChange, error) {
+	size, err := humanize.ParseBytes(q.storage)
+	switch {
+	case q.hours < 0:
+		return api.QuotaChange{}, app.Usage(c.Cmd, "invalid --gpu-hours %g: want 0 or more", q.hours)
+	case err != nil || size >= 1<<62 || strings.Contains(q.storage, ","): // 1,5TB would be read as 15TB
+		return api.QuotaChange{}, app.Usage(c.Cmd, "invalid --storage %q: want a size such as 500GB or 1.5TB", app.Clip(q.storage))
 	}
-	if c.Flags().Changed("gpu-hours") {
-		if q.hours < 0 {
-			return out, app.Usage(c, "invalid --gpu-hours %g: want 0 or more", q.hours)
-		}
-		out.GPUHours = &q.hours
-	}
-	if c.Flags().Changed("storage") {
-		n, ok := parseSize(q.storage)
-		if !ok {
-			return out, app.Usage(c, "invalid --storage %q: want a size such as 500GB or 1.5TB", app.Clip(q.storage))
-		}
-		out.StorageBytes = &n
-	}
-	return out, nil
-}
-
-// parseSize reads a size with a decimal or binary unit, as human.Bytes and human.Memory write them.
-func parseSize(text string) (int64, bool) {
-	text = strings.ToUpper(strings.ReplaceAll(text, " ", ""))
-	at := strings.IndexFunc(text, func(r rune) bool { return (r < '0' || r > '9') && r != '.' })
-	if at < 0 {
-		at = len(text)
-	}
-	factor, ok := map[string]float64{"": 1, "B": 1, "KB": 1e3, "MB": 1e6, "GB": 1e9, "TB": 1e12, "PB": 1e15, "KIB": 1 << 10, "MIB": 1 << 20, "GIB": 1 << 30, "TIB": 1 << 40}[text[at:]]
-	n, err := strconv.ParseFloat(text[:at], 64)
-	return int64(n * factor), ok && err == nil && n*factor < 1<<62
+	return api.QuotaChange{
+		RunningJobs: app.Given(c, "running-jobs", q.jobs), GPUHours: app.Given(c, "gpu-hours", q.hours),
+		StorageBytes: app.Given(c, "storage", int64(size)),
+	}, nil
 }
 
 func workspaceCreate(a *app.App) *cobra.Command {
@@ -169,9 +139,8 @@ func workspaceCreate(a *app.App) *cobra.Command {
 		Long:  "Create a workspace. Its name consists of lower-case letters, digits and -.\nThis requires an admin of the mesh. With --json: api.WorkspaceInfo.",
 		Example: `  tunemesh workspace create vision
   tunemesh workspace create vision --running-jobs 4 --gpu-hours 500 --storage 200GB`,
-		Args: app.ExactArgs("WORKSPACE"),
 		RunE: a.Online(func(c *app.Call) error {
-			change, err := q.change(c.Cmd)
+			change, err := q.change(c)
 			if err != nil {
 				return err
 			}
@@ -180,12 +149,10 @@ func workspaceCreate(a *app.App) *cobra.Command {
 				r.Quota.StorageBytes = *change.StorageBytes
 			}
 			w, err := c.Mesh.CreateWorkspace(c.Ctx, r)
-			if err != nil || c.JSON {
-				return printWorkspace(c, w, err)
-			}
-			fmt.Fprintf(c.Out, "Workspace %s is ready.\n", w.Name)
-			fmt.Fprintf(c.Err, "Add members: tunemesh workspace add %s E-MAIL --role editor\n", w.Name)
-			return nil
+			return c.Result(w, err, func() {
+				c.Printf("Workspace %s is ready.\n", w.Name)
+				fmt.Fprintf(c.Err, "Add members: tunemesh workspace add %s E-MAIL --role editor\n", w.Name)
+			})
 		}),
 	}
 	q.define(c)
@@ -205,10 +172,9 @@ refused, and with the storage uploads too; running jobs continue.
 With --json: api.WorkspaceInfo.`,
 		Example: `  tunemesh workspace quota vision --gpu-hours 800
   tunemesh workspace quota vision --running-jobs 0`,
-		Args:              app.ExactArgs("WORKSPACE"),
-		ValidArgsFunction: a.Complete(app.WorkspaceNames),
+		ValidArgsFunction: a.Complete(app.Workspaces),
 		RunE: a.Online(func(c *app.Call) error {
-			change, err := q.change(c.Cmd)
+			change, err := q.change(c)
 			if err != nil {
 				return err
 			}
@@ -233,15 +199,14 @@ an e-mail address or the id of an account. This requires an admin of the workspa
 With --json: api.WorkspaceInfo.`,
 		Example: `  tunemesh workspace add vision anna@example.org
   tunemesh workspace add vision ben@example.org --role viewer`,
-		Args:              app.ExactArgs("WORKSPACE", "USER"),
-		ValidArgsFunction: a.Complete(app.WorkspaceNames),
+		ValidArgsFunction: a.Complete(app.Workspaces),
 		RunE: a.Online(func(c *app.Call) error {
 			w, err := c.Mesh.SetMember(c.Ctx, c.Args[0], c.Args[1], api.MemberRole(role))
 			return printWorkspace(c, w, err)
 		}),
 	}
 	c.Flags().StringVar(&role, "role", role, "viewer, editor or admin")
-	_ = c.RegisterFlagCompletionFunc("role", app.Fixed("viewer", "editor", "admin"))
+	app.Choices(c, "role", "viewer", "editor", "admin")
 	return c
 }
 
@@ -251,8 +216,7 @@ func workspaceRemove(a *app.App) *cobra.Command {
 		Short:             "Remove a member",
 		Long:              "Remove a member from a workspace. What they created stays. This requires an admin of the workspace.\nWith --json: api.WorkspaceInfo.",
 		Example:           "  tunemesh workspace remove vision anna@example.org",
-		Args:              app.ExactArgs("WORKSPACE", "USER"),
-		ValidArgsFunction: a.Complete(app.WorkspaceNames),
+		ValidArgsFunction: a.Complete(app.Workspaces),
 		RunE: a.Online(func(c *app.Call) error {
 			w, err := c.Mesh.RemoveMember(c.Ctx, c.Args[0], c.Args[1])
 			return printWorkspace(c, w, err)
@@ -266,17 +230,10 @@ func workspaceDelete(a *app.App) *cobra.Command {
 		Short:             "Delete an empty workspace",
 		Long:              "Delete a workspace that has no jobs, datasets and private models. Tokens that are\nlimited to it are revoked. This requires an admin of the mesh.\nWith --json: {\"deleted\": NAME}.",
 		Example:           "  tunemesh workspace delete vision",
-		Args:              app.ExactArgs("WORKSPACE"),
-		ValidArgsFunction: a.Complete(app.WorkspaceNames),
+		ValidArgsFunction: a.Complete(app.Workspaces),
 		RunE: a.Online(func(c *app.Call) error {
-			if err := c.Mesh.DeleteWorkspace(c.Ctx, c.Args[0]); err != nil {
-				return err
-			}
-			if c.JSON {
-				return c.PrintJSON(map[string]string{"deleted": c.Args[0]})
-			}
-			fmt.Fprintf(c.Err, "Workspace %s is deleted.\n", format.Clean(c.Args[0]))
-			return nil
+			err := c.Mesh.DeleteWorkspace(c.Ctx, c.Args[0])
+			return c.Result(map[string]string{"deleted": c.Args[0]}, err, func() { fmt.Fprintf(c.Err, "Workspace %s is deleted.\n", format.Clean(c.Args[0])) })
 		}),
 	}
 }

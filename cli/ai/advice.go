@@ -18,18 +18,16 @@ import (
 // answerTime is how long a command waits for the wording of a language model.
 const answerTime = 20 * time.Second
 
-// printAdvice prints the findings. If a language model words them, its sentences come first. job is the
-// job to which the advice can be applied.
-func printAdvice(c *app.Call, a api.Advice, job string) error {
+// printAdvice prints the findings. If a language model words them, its sentences come first.
+func printAdvice(c *app.Call, a api.Advice) {
 	if a.AnswerID != "" {
 		printAnswer(c, a.AnswerID)
 	} else if a.WordedBy != "" {
-		fmt.Fprintf(c.Out, "%s\n\n", format.Indent("", format.Clean(a.Text), c.Screen.Width))
+		c.Printf("%s\n\n", format.Indent("", format.Clean(a.Text), c.Screen.Width))
 	}
 	for i, f := range a.Findings {
-		printFinding(c, i+1, f, job)
+		printFinding(c, i+1, f, "")
 	}
-	return nil
 }
 
 func printAnswer(c *app.Call, id string) {
@@ -38,53 +36,49 @@ func printAnswer(c *app.Call, id string) {
 	said := false
 	_ = c.Mesh.Answer(ctx, id, func(p api.AnswerPiece) error {
 		if p.Sentence != "" {
-			fmt.Fprintln(c.Out, format.Indent("", format.Clean(p.Sentence), c.Screen.Width))
+			c.Paragraph("", p.Sentence)
 			said = true
 		}
 		return nil
 	})
 	if said {
-		fmt.Fprintln(c.Out)
+		c.Println()
 	}
 }
 
 // printFinding prints a finding with what it rests on and what to do.
 func printFinding(c *app.Call, number int, f api.AdviceFinding, job string) {
 	head := fmt.Sprintf("  %d. ", number)
-	fmt.Fprintln(c.Out, format.Indent(head, format.Clean(assistant.Sentence(f.Message)), c.Screen.Width))
+	c.Paragraph(head, assistant.Sentence(f.Message))
 	indent := strings.Repeat(" ", len(head))
 	if f.Fix != "" {
-		fmt.Fprintln(c.Out, format.Indent(indent, format.Clean(assistant.Sentence(f.Fix)), c.Screen.Width))
+		c.Paragraph(indent, assistant.Sentence(f.Fix))
 	}
 	switch {
 	case len(f.ConfigPatch) > 0 && job != "":
-		fmt.Fprintf(c.Out, "%sApply it: tunemesh job rerun %s --apply %d\n", indent, job, number)
+		c.Printf("%sApply it: tunemesh job rerun %s --apply %d\n", indent, job, number)
 	case len(f.ConfigPatch) > 0:
-		fmt.Fprintln(c.Out, indent+"Settings: "+format.Clean(string(f.ConfigPatch)))
+		c.Println(indent + "Settings: " + format.Clean(string(f.ConfigPatch)))
 	}
-	fmt.Fprintln(c.Out, c.Screen.Style.Faint(indent+restsOn(f)))
+	c.Println(c.Screen.Style.Faint(indent + restsOn(f)))
 }
 
 // restsOn names the rule of a finding, how sure it is, and its evidence.
 func restsOn(f api.AdviceFinding) string {
 	parts := []string{fmt.Sprintf("rule %s, %.0f %% sure", f.Rule, 100*f.Confidence)}
 	e := f.Evidence
-	for _, one := range []struct {
-		name  string
-		count int
-		list  string
-	}{
-		{"event", len(e.Events), fmt.Sprint(e.Events)}, {"step", len(e.Steps), fmt.Sprint(e.Steps)}, {"line", len(e.Lines), fmt.Sprint(e.Lines)},
-		{"row", len(e.Rows), fmt.Sprint(e.Rows)}, {"column", len(e.Columns), strings.Join(e.Columns, ", ")}, {"job", len(e.Jobs), strings.Join(e.Jobs, ", ")},
-	} {
-		if one.count == 0 {
-			continue
+	add := func(name string, count int, list string) {
+		if count > 0 {
+			parts = append(parts, name+app.If(count > 1, "s ", " ")+list)
 		}
-		if one.count > 1 {
-			one.name += "s"
-		}
-		parts = append(parts, one.name+" "+strings.ReplaceAll(strings.Trim(one.list, "[]"), " ", map[bool]string{true: " ", false: ", "}[one.name[0] == 'c' || one.name[0] == 'j']))
 	}
+	numbers := func(list any) string { return strings.ReplaceAll(strings.Trim(fmt.Sprint(list), "[]"), " ", ", ") }
+	add("event", len(e.Events), numbers(e.Events))
+	add("step", len(e.Steps), numbers(e.Steps))
+	add("line", len(e.Lines), numbers(e.Lines))
+	add("row", len(e.Rows), numbers(e.Rows))
+	add("column", len(e.Columns), strings.Join(e.Columns, ", "))
+	add("job", len(e.Jobs), strings.Join(e.Jobs, ", "))
 	return "(" + format.Clean(strings.Join(parts, "; ")) + ")"
 }
 
@@ -122,13 +116,13 @@ func adviceOn(c *app.Call, job api.JobDetail) ([]api.AdviceFinding, error) {
 	return out, nil
 }
 
-// PrintAdviceOn prints the findings about a job. A mesh without them is no error.
+// PrintAdviceOn prints the findings about a job. It is not an error if there are none.
 func PrintAdviceOn(c *app.Call, job api.JobDetail) {
 	list, err := adviceOn(c, job)
 	if err != nil || len(list) == 0 {
 		return
 	}
-	fmt.Fprintf(c.Out, "\n%s\n", c.Screen.Style.Bold("Advice"))
+	c.Heading("Advice")
 	for i, f := range list {
 		printFinding(c, i+1, f, cmp.Or(job.Name, job.ID))
 	}

@@ -3,17 +3,13 @@ package ai
 import (
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/disk"
-	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/jobconfig"
 	"github.com/tunemesh/tunemesh/internal/assistant"
 	"github.com/tunemesh/tunemesh/internal/human"
@@ -44,26 +40,21 @@ the rows. A file is read on this machine and not sent anywhere. With --json:
 api.TaskAdvice.`,
 		Example: `  tunemesh ai detect reviews.jsonl
   tunemesh ai detect ds_3f2a9c41d07b8e65 --json | jq .task_type`,
-		Args:              app.ExactArgs("FILE"),
-		ValidArgsFunction: a.Complete(app.DatasetIDs),
+		ValidArgsFunction: a.Complete(app.Datasets),
 		RunE: a.Offline(func(c *app.Call) error {
 			advice, err := detect(c, c.Args[0])
-			if err != nil {
-				return err
-			}
-			if c.JSON {
-				return c.PrintJSON(advice)
-			}
-			f := app.Facts{C: c}
-			f.Add("Task", advice.TaskType)
-			f.Add("Input", advice.InputColumn)
-			f.Add("Target", advice.TargetColumn)
-			f.Add("Language", advice.Language)
-			f.Print()
-			if advice.TaskType != "" {
-				fmt.Fprintln(c.Out)
-			}
-			return printAdvice(c, advice.Advice, "")
+			return c.Result(advice, err, func() {
+				f := c.Facts()
+				f.Add("Task", advice.TaskType)
+				f.Add("Input", advice.InputColumn)
+				f.Add("Target", advice.TargetColumn)
+				f.Add("Language", advice.Language)
+				f.Print()
+				if advice.TaskType != "" {
+					c.Println()
+				}
+				printAdvice(c, advice.Advice)
+			})
 		}),
 	}
 }
@@ -73,38 +64,21 @@ const sampleBytes = 256 << 10
 
 // detect finds the task of a file on this machine, or of a dataset in the mesh.
 func detect(c *app.Call, name string) (api.TaskAdvice, error) {
-	if _, err := os.Stat(name); err != nil && name != "-" {
+	if !disk.Exists(name) {
 		if err := c.Dial(); err != nil {
 			return api.TaskAdvice{}, err
 		}
-		id, err := c.Find(app.Datasets, name)
-		if app.IsNotFound(err) {
-			return api.TaskAdvice{}, app.NoData(name)
-		}
+		id, err := c.FindDataset(name)
 		if err != nil {
 			return api.TaskAdvice{}, err
 		}
 		return c.Mesh.DetectTask(c.Ctx, api.TaskRequest{DatasetID: id})
 	}
-	src, err := disk.Open(name, "", c.Cmd.InOrStdin())
+	src, err := disk.OpenSaved(c, name, "")
 	if err != nil {
 		return api.TaskAdvice{}, err
 	}
-	defer func() { src.Close() }()
-	dir, err := os.MkdirTemp("", "tunemesh-detect-")
-	if err != nil {
-		return api.TaskAdvice{}, err
-	}
-	defer os.RemoveAll(dir)
-	if err := src.Save(dir); err != nil {
-		return api.TaskAdvice{}, err
-	}
-	f, err := os.Open(src.Path)
-	if err != nil {
-		return api.TaskAdvice{}, disk.FileFault(name, err)
-	}
-	defer f.Close()
-	head, err := io.ReadAll(io.LimitReader(f, sampleBytes))
+	head, err := io.ReadAll(io.LimitReader(src.Body, sampleBytes))
 	if err != nil {
 		return api.TaskAdvice{}, disk.FileFault(name, err)
 	}
@@ -135,7 +109,6 @@ with these settings, add --suggested to job submit. With --json: api.ConfigAdvic
 		Example: `  tunemesh ai suggest tickets.csv
   tunemesh ai suggest ds_3f2a9c41d07b8e65 --max-minutes 120
   tunemesh job submit --dataset tickets.csv --suggested --watch`,
-		Args: app.ExactArgs("FILE"),
 		RunE: a.Offline(func(c *app.Call) error {
 			s.Job.DatasetID = c.Args[0]
 			spec, err := jobconfig.Spec(c, s)
@@ -143,21 +116,13 @@ with these settings, add --suggested to job submit. With --json: api.ConfigAdvic
 				return err
 			}
 			advice, err := suggest(c, spec, minutes)
-			if err != nil {
-				return err
-			}
-			if c.JSON {
-				return c.PrintJSON(advice)
-			}
-			return printSuggestion(c, advice)
+			return c.Result(advice, err, func() { printSuggestion(c, advice) })
 		}),
 	}
 	app.NaturalVar(c, &minutes, "max-minutes", minutes, "how long the training may take")
-	c.Flags().StringArrayVar(&s.Sets, "set", nil, "setting that is decided, as `KEY=VALUE`; can be repeated")
-	c.Flags().StringVar(&s.Task, "task", "", "task to train: "+strings.Join(contract.Tasks, ", "))
-	c.Flags().StringVar(&s.Model, "model", "", "`name` of the base model, if it is decided")
-	_ = c.RegisterFlagCompletionFunc("task", app.Fixed(contract.Tasks...))
-	_ = c.RegisterFlagCompletionFunc("model", a.Complete(app.ModelNames))
+	s.Define(a, c, "set", "task", "model")
+	c.Flags().Lookup("set").Usage = "setting that is decided, as `KEY=VALUE`; can be repeated"
+	c.Flags().Lookup("model").Usage += ", if it is decided"
 	return c
 }
 
@@ -167,7 +132,7 @@ func suggest(c *app.Call, spec api.JobSpec, minutes int) (api.ConfigAdvice, erro
 		return api.ConfigAdvice{}, err
 	}
 	r := api.ConfigRequest{Config: spec.Config, MaxMinutes: minutes}
-	if _, err := os.Stat(spec.DatasetID); err != nil {
+	if !disk.Exists(spec.DatasetID) {
 		if err := jobconfig.ResolveNames(c, &spec, true); err != nil {
 			return api.ConfigAdvice{}, err
 		}
@@ -185,39 +150,30 @@ func suggest(c *app.Call, spec api.JobSpec, minutes int) (api.ConfigAdvice, erro
 	return c.Mesh.SuggestConfig(c.Ctx, r)
 }
 
-func printSuggestion(c *app.Call, a api.ConfigAdvice) error {
-	f := app.Facts{C: c}
+func printSuggestion(c *app.Call, a api.ConfigAdvice) {
+	f := c.Facts()
 	f.Add("Model", a.Model)
 	f.Add("Epochs", fmt.Sprint(a.Epochs))
 	f.Add("Rank", fmt.Sprint(a.Rank))
-	if a.BatchSize > 0 {
-		f.Add("Batch size", fmt.Sprint(a.BatchSize))
-	}
-	if a.LearningRate > 0 {
-		f.Add("Learning rate", fmt.Sprint(a.LearningRate))
-	}
+	f.AddIf(a.BatchSize > 0, "Batch size", fmt.Sprint(a.BatchSize))
+	f.AddIf(a.LearningRate > 0, "Learning rate", fmt.Sprint(a.LearningRate))
 	f.Add("Precision", a.Precision)
-	if a.MemoryBytes > 0 {
-		f.Add("Memory", human.Memory(a.MemoryBytes))
-	}
+	f.AddIf(a.MemoryBytes > 0, "Memory", human.Memory(a.MemoryBytes))
 	if a.Time != nil {
 		f.Add("Time", Expected(*a.Time))
 	}
 	f.Print()
-	fmt.Fprintln(c.Out)
-	if err := printAdvice(c, a.Advice, ""); err != nil {
-		return err
-	}
+	c.Println()
+	printAdvice(c, a.Advice)
 	if len(a.Choices) > 1 {
-		fmt.Fprintf(c.Out, "\n%s\n", c.Screen.Style.Bold("Other base models"))
+		c.Heading("Other base models")
 	}
 	for _, m := range a.Choices[min(1, len(a.Choices)):] {
-		fmt.Fprintln(c.Out, format.Indent("  "+m.Model+": ", format.Clean(m.Note), c.Screen.Width))
+		c.Paragraph("  "+m.Model+": ", m.Note)
 		if m.Pull != "" {
-			fmt.Fprintln(c.Out, "    "+m.Pull)
+			c.Println("    " + m.Pull)
 		}
 	}
-	return nil
 }
 
 func aiExplain(a *app.App) *cobra.Command {
@@ -228,18 +184,11 @@ func aiExplain(a *app.App) *cobra.Command {
 the rows by heart, whether the learning rate is too high, and how it compares with
 the run before on the same data. With --json: api.Advice.`,
 		Example:           "  tunemesh ai explain nightly",
-		Args:              app.ExactArgs("JOB"),
-		ValidArgsFunction: a.Complete(app.JobIDs),
-		RunE: a.Online(app.Naming(func(c *app.Call) error {
+		ValidArgsFunction: a.Complete(app.Jobs),
+		RunE: a.Online(func(c *app.Call) error {
 			advice, err := c.Mesh.ExplainMetrics(c.Ctx, api.MetricsRequest{JobID: c.Args[0]})
-			if err != nil {
-				return err
-			}
-			if c.JSON {
-				return c.PrintJSON(advice)
-			}
-			return printAdvice(c, advice, "")
-		}, app.Jobs)),
+			return c.Result(advice, err, func() { printAdvice(c, advice) })
+		}, app.Jobs),
 	}
 }
 
@@ -252,32 +201,26 @@ this machine and not sent anywhere. With --json: api.Advice.`,
 		Example: `  tunemesh ai diagnose nightly
   tunemesh ai diagnose train.log
   python train.py 2>&1 | tunemesh ai diagnose -`,
-		Args:              app.ExactArgs("JOB"),
-		ValidArgsFunction: a.Complete(app.JobIDsIn(api.JobFailed)),
+		ValidArgsFunction: a.Complete(app.JobsIn(api.JobFailed)),
 		RunE: a.Offline(func(c *app.Call) error {
 			advice, err := diagnose(c, c.Args[0])
-			if err != nil {
-				return err
-			}
-			if c.JSON {
-				return c.PrintJSON(advice)
-			}
-			if len(advice.Findings) == 0 {
-				fmt.Fprintln(c.Out, "Nothing in it looks like an error that the assistant knows.")
-				return nil
-			}
-			return printAdvice(c, advice, "")
+			return c.Result(advice, err, func() {
+				if len(advice.Findings) == 0 {
+					c.Println("Nothing in it looks like an error that the assistant knows.")
+					return
+				}
+				printAdvice(c, advice)
+			})
 		}),
 	}
 }
 
 func diagnose(c *app.Call, what string) (api.Advice, error) {
-	if _, err := os.Stat(what); err == nil || what == "-" {
-		src, err := disk.Open(what, "", c.Cmd.InOrStdin())
+	if disk.Exists(what) {
+		src, err := disk.Open(c, what, "")
 		if err != nil {
 			return api.Advice{}, err
 		}
-		defer src.Close()
 		log, err := io.ReadAll(src.Body)
 		if err != nil {
 			return api.Advice{}, disk.FileFault(what, err)

@@ -34,7 +34,6 @@ changed.
 The protocol is JSON, with and without --json.`,
 		Example: `  tunemesh mcp
   claude mcp add tunemesh -- tunemesh mcp --allow-changes`,
-		Args: app.NoArgs,
 		RunE: a.Online(func(c *app.Call) error {
 			in, ok := c.Cmd.InOrStdin().(io.ReadCloser)
 			if !ok {
@@ -81,48 +80,36 @@ func mcpServer(c *app.Call, changes bool) *mcp.Server {
 	s := mcp.NewServer(&mcp.Implementation{Name: "tunemesh", Version: c.Version.Version}, &mcp.ServerOptions{
 		Instructions: "Tunemesh fine-tunes language models on the user's own machines. Findings have the rule, the evidence and a config_patch; quote their numbers as they are.",
 	})
-	read(s, "list_jobs", "List jobs with their state, newest first", func(ctx context.Context, _ nothing) (any, error) { return c.Mesh.Jobs(ctx) })
-	read(s, "show_job", "Show a job with its stages, errors and metrics", func(ctx context.Context, in oneJob) (any, error) {
-		id, err := c.Find(app.Jobs, in.Job)
+	about := func(k app.Kind, word string, request func(id string) (any, error)) (any, error) {
+		id, err := c.Find(k, word)
 		if err != nil {
 			return nil, err
 		}
-		return c.Mesh.Job(ctx, id)
+		return request(id)
+	}
+	read(s, "list_jobs", "List jobs with their state, newest first", func(ctx context.Context, _ nothing) (any, error) { return c.Mesh.Jobs(ctx) })
+	read(s, "show_job", "Show a job with its stages, errors and metrics", func(ctx context.Context, in oneJob) (any, error) {
+		return about(app.Jobs, in.Job, func(id string) (any, error) { return c.Mesh.Job(ctx, id) })
 	})
 	read(s, "list_datasets", "List the datasets", func(ctx context.Context, _ nothing) (any, error) { return c.Mesh.Datasets(ctx) })
 	read(s, "list_models", "List the base models", func(ctx context.Context, _ nothing) (any, error) { return c.Mesh.Models(ctx) })
 	read(s, "list_nodes", "List the machines with their hardware and load", func(ctx context.Context, _ nothing) (any, error) { return c.Mesh.Nodes(ctx) })
 	read(s, "detect_task", "Find the task that a dataset is for, and problems in its rows", func(ctx context.Context, in oneDataset) (any, error) {
-		id, err := c.Find(app.Datasets, in.Dataset)
-		if err != nil {
-			return nil, err
-		}
-		return c.Mesh.DetectTask(ctx, api.TaskRequest{DatasetID: id})
+		return about(app.Datasets, in.Dataset, func(id string) (any, error) { return c.Mesh.DetectTask(ctx, api.TaskRequest{DatasetID: id}) })
 	})
 	read(s, "suggest_config", "Suggest a base model and settings for a dataset, with the expected time and memory", func(ctx context.Context, in oneDataset) (any, error) {
-		id, err := c.Find(app.Datasets, in.Dataset)
-		if err != nil {
-			return nil, err
-		}
-		return c.Mesh.SuggestConfig(ctx, api.ConfigRequest{DatasetID: id, MaxMinutes: in.MaxMinutes})
+		return about(app.Datasets, in.Dataset, func(id string) (any, error) {
+			return c.Mesh.SuggestConfig(ctx, api.ConfigRequest{DatasetID: id, MaxMinutes: in.MaxMinutes})
+		})
 	})
 	read(s, "explain_metrics", "Explain the loss curve of a job's training", func(ctx context.Context, in oneJob) (any, error) {
-		id, err := c.Find(app.Jobs, in.Job)
-		if err != nil {
-			return nil, err
-		}
-		return c.Mesh.ExplainMetrics(ctx, api.MetricsRequest{JobID: id})
+		return about(app.Jobs, in.Job, func(id string) (any, error) { return c.Mesh.ExplainMetrics(ctx, api.MetricsRequest{JobID: id}) })
 	})
 	read(s, "diagnose_errors", "Find out why a job or a program failed", func(ctx context.Context, in oneLog) (any, error) {
-		r := api.ErrorsRequest{Log: in.Log}
-		if in.Job != "" {
-			id, err := c.Find(app.Jobs, in.Job)
-			if err != nil {
-				return nil, err
-			}
-			r = api.ErrorsRequest{JobID: id}
+		if in.Job == "" {
+			return c.Mesh.DiagnoseErrors(ctx, api.ErrorsRequest{Log: in.Log})
 		}
-		return c.Mesh.DiagnoseErrors(ctx, r)
+		return about(app.Jobs, in.Job, func(id string) (any, error) { return c.Mesh.DiagnoseErrors(ctx, api.ErrorsRequest{JobID: id}) })
 	})
 	if changes {
 		changingTools(c, s)
@@ -132,7 +119,7 @@ func mcpServer(c *app.Call, changes bool) *mcp.Server {
 
 // changingTools adds the tools that change something, each after the user's confirmation.
 func changingTools(c *app.Call, s *mcp.Server) {
-	asked := &questions{}
+	asked := new(sync.Map) // the changes that the user has not yet decided, by the id of the question
 	change(s, asked, "submit_job", "Submit a job that tunes a model on a dataset. The user must confirm it.", func(ctx context.Context, in newJob) (string, func() (any, error), error) {
 		id, err := c.Find(app.Datasets, in.Dataset)
 		if err != nil {
@@ -166,44 +153,14 @@ func changingTools(c *app.Call, s *mcp.Server) {
 func read[In any](s *mcp.Server, name, description string, run func(context.Context, In) (any, error)) {
 	mcp.AddTool(s, &mcp.Tool{Name: name, Description: description, Annotations: &mcp.ToolAnnotations{ReadOnlyHint: true}},
 		func(ctx context.Context, _ *mcp.CallToolRequest, in In) (*mcp.CallToolResult, any, error) {
-			out, err := run(ctx, in)
-			if err != nil {
-				return nil, nil, plainError(err)
-			}
-			return document(out), nil, nil
+			return document(run(ctx, in))
 		})
-}
-
-// questions are the changes that a user was asked about and has not yet decided, by the id of the question.
-type questions struct {
-	mu   sync.Mutex
-	open map[string]string
-}
-
-func (q *questions) ask(change string) (id string) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.open == nil {
-		q.open = map[string]string{}
-	}
-	id = rand.Text()
-	q.open[id] = change
-	return id
-}
-
-// take returns the change that a question was about. An answer counts once.
-func (q *questions) take(id string) string {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	change := q.open[id]
-	delete(q.open, id)
-	return change
 }
 
 // change adds a tool that changes something. prepare says what, in words, and returns how. It is done only
 // if the user accepts exactly that in a dialog of the client. The model has no part in it: it chooses the
 // arguments of a call, but the client asks the user and then calls again with the answer.
-func change[In any](s *mcp.Server, asked *questions, name, description string, prepare func(context.Context, In) (string, func() (any, error), error)) {
+func change[In any](s *mcp.Server, asked *sync.Map, name, description string, prepare func(context.Context, In) (string, func() (any, error), error)) {
 	const question = "confirm"
 	mcp.AddTool(s, &mcp.Tool{Name: name, Description: description}, func(ctx context.Context, r *mcp.CallToolRequest, in In) (*mcp.CallToolResult, any, error) {
 		what, do, err := prepare(ctx, in)
@@ -211,32 +168,30 @@ func change[In any](s *mcp.Server, asked *questions, name, description string, p
 			return nil, nil, plainError(err)
 		}
 		if r.Params.RequestState == "" {
-			return &mcp.CallToolResult{RequestState: asked.ask(what), InputRequests: mcp.InputRequestMap{
+			id := rand.Text()
+			asked.Store(id, what)
+			return &mcp.CallToolResult{RequestState: id, InputRequests: mcp.InputRequestMap{
 				question: &mcp.ElicitParams{Message: what + "?", RequestedSchema: json.RawMessage(`{"type":"object","properties":{}}`)},
 			}}, nil, nil
 		}
-		if asked.take(r.Params.RequestState) != what {
+		if about, _ := asked.LoadAndDelete(r.Params.RequestState); about != what { // an answer counts once
 			return nil, nil, errors.New("nothing was changed, because the user was not asked about this change")
 		}
 		answer, ok := r.Params.InputResponses[question].(*mcp.ElicitResult)
 		if !ok || answer.Action != "accept" {
 			return nil, nil, errors.New("nothing was changed, because the user did not accept it")
 		}
-		out, err := do()
-		if err != nil {
-			return nil, nil, plainError(err)
-		}
-		return document(out), nil, nil
+		return document(do())
 	})
 }
 
-// document returns a tool's answer as JSON.
-func document(v any) *mcp.CallToolResult {
-	data, err := json.Marshal(v)
+// document returns the outcome of a tool as JSON.
+func document(v any, err error) (*mcp.CallToolResult, any, error) {
 	if err != nil {
-		data = []byte(err.Error())
+		return nil, nil, plainError(err)
 	}
-	return &mcp.CallToolResult{Content: []mcp.Content{&mcp.TextContent{Text: string(data)}}}
+	data, err := json.Marshal(v)
+	return &mcp.CallToolResult{Content: []mcp.Content{&mcp.TextContent{Text: string(data)}}}, nil, err
 }
 
 // plainError returns an error with its hint, as a person would see it.

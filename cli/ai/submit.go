@@ -6,7 +6,6 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/app"
-	"github.com/tunemesh/tunemesh/cli/disk"
 )
 
 // TakeSuggestion changes the settings of a job as the assistant suggests. Settings that the user has
@@ -29,14 +28,7 @@ func TakeSuggestion(c *app.Call, spec *api.JobSpec) error {
 
 // ShortAdvice says in one line if the assistant would choose other settings than the automatic ones. It
 // never delays or prevents a job for long: without an answer, it says nothing.
-func ShortAdvice(c *app.Call, spec api.JobSpec, src *disk.Source) {
-	r := api.ConfigRequest{Config: spec.Config, DatasetID: spec.DatasetID}
-	if src != nil {
-		if c.Submitted == nil {
-			return
-		}
-		r.DatasetID, r.Data = "", c.Submitted
-	}
+func ShortAdvice(c *app.Call, r api.ConfigRequest) {
 	advice, err := c.Mesh.SuggestConfig(c.Ctx, r)
 	if err != nil {
 		return

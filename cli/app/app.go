@@ -1,11 +1,13 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -83,31 +85,65 @@ type Call struct {
 	Err    io.Writer      // progress and notes
 	Screen Screen         // of out
 	Mesh   *client.Client // nil until Dial
-	// submitted is the size of the data that job submit has read.
-	Submitted *api.PlanData
+	Login  Context        // what Dial has connected to
+
+	cleanups  []func() error
+	unwritten error // of the first table that could not be written
 }
 
 // Offline wraps a command that needs no connection.
 func (a *App) Offline(run func(*Call) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
-		c := &Call{App: a, Ctx: cmd.Context(), Cmd: cmd, Args: args, Out: cmd.OutOrStdout(), Err: cmd.ErrOrStderr()}
-		if c.Ctx == nil {
-			c.Ctx = context.Background()
-		}
-		c.Screen = a.ScreenOf(c.Out)
+		c := a.newCall(cmd, args)
 		a.waiting = func(why *api.Problem, _ time.Duration) {
 			fmt.Fprintln(c.Err, UpperFirst(format.Clean(why.Detail))+". Waiting.")
 		}
-		return run(c)
+		defer func() {
+			for _, undo := range slices.Backward(c.cleanups) {
+				_ = undo()
+			}
+		}()
+		err := run(c)
+		return cmp.Or(err, c.unwritten)
 	}
 }
 
-// Online wraps a command that talks to the mesh.
-func (a *App) Online(run func(*Call) error) func(*cobra.Command, []string) error {
+func (a *App) newCall(cmd *cobra.Command, args []string) *Call {
+	out := cmd.OutOrStdout()
+	ctx := cmp.Or(cmd.Context(), context.Background())
+	return &Call{App: a, Ctx: ctx, Cmd: cmd, Args: slices.Clone(args), Out: out, Err: cmd.ErrOrStderr(), Screen: a.ScreenOf(out)}
+}
+
+// Online wraps a command that talks to the mesh. If its first arguments name things of these kinds, the
+// command gets their ids.
+func (a *App) Online(run func(*Call) error, kinds ...Kind) func(*cobra.Command, []string) error {
 	return a.Offline(func(c *Call) error {
 		if err := c.Dial(); err != nil {
 			return err
 		}
+		if err := c.Resolve(kinds...); err != nil {
+			return err
+		}
 		return run(c)
 	})
+}
+
+// Arg returns the argument at an index, or "" if it was left out.
+func (c *Call) Arg(i int) string {
+	if i < len(c.Args) {
+		return c.Args[i]
+	}
+	return ""
+}
+
+// Cleanup calls undo when the command has ended.
+func (c *Call) Cleanup(undo func() error) { c.cleanups = append(c.cleanups, undo) }
+
+// TempDir returns a new folder that only this user can read. It is removed when the command has ended.
+func (c *Call) TempDir() (string, error) {
+	dir, err := os.MkdirTemp("", "tunemesh-"+c.Cmd.Name()+"-")
+	if err == nil {
+		c.Cleanup(func() error { return os.RemoveAll(dir) })
+	}
+	return dir, err
 }

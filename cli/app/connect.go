@@ -83,7 +83,7 @@ func (c *Call) Dial() error {
 	if err != nil {
 		return err
 	}
-	c.Mesh = c.Connect(target, 0)
+	c.Mesh, c.Login = c.Connect(target, 0), target
 	ctx, cancel := context.WithTimeout(c.Ctx, 10*time.Second)
 	defer cancel()
 	for range target.Servers() {
@@ -159,5 +159,5 @@ func checkServer(s string) error {
 // WorkspaceFlag adds the flag that chooses a workspace.
 func (a *App) WorkspaceFlag(c *cobra.Command) {
 	c.PersistentFlags().StringVar(&a.Workspace, "workspace", "", "`name` of the workspace for what you create, and the only one to list (TUNEMESH_WORKSPACE)")
-	_ = c.RegisterFlagCompletionFunc("workspace", a.Complete(WorkspaceNames))
+	a.CompleteFlag(c, "workspace", Workspaces)
 }

@@ -1,7 +1,6 @@
 package app
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -9,22 +8,14 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 )
 
-// EditCommand returns a command that changes what people see of something. answer is what --json
-// prints.
-func (a *App) EditCommand(c *cobra.Command, k Kind, list Completer, answer string, edit func(*Call, api.Edit) (any, error)) *cobra.Command {
+// EditCommand returns a command that edits a name, label or note. document is what --json prints.
+func (a *App) EditCommand(c *cobra.Command, k Kind, document string, edit func(*Call, api.Edit) (any, error)) *cobra.Command {
 	var name, notes string
 	var labels []string
-	c.Long = c.Short + ".\nWith --json: " + answer + "."
-	c.ValidArgsFunction = a.Complete(list)
-	c.RunE = a.Online(Naming(func(c *Call) error {
-		var e api.Edit
-		flags := c.Cmd.Flags()
-		if flags.Changed("name") {
-			e.Name = &name
-		}
-		if flags.Changed("notes") {
-			e.Notes = &notes
-		}
+	c.Long = c.Short + ".\nWith --json: " + document + "."
+	c.ValidArgsFunction = a.Complete(k)
+	c.RunE = a.Online(func(c *Call) error {
+		e := api.Edit{Name: Given(c, "name", name), Notes: Given(c, "notes", notes)}
 		for _, l := range labels {
 			key, value, set := strings.Cut(l, "=")
 			if key == "" {
@@ -41,15 +32,8 @@ func (a *App) EditCommand(c *cobra.Command, k Kind, list Completer, answer strin
 			return Usage(c.Cmd, "nothing to change: see the flags")
 		}
 		out, err := edit(c, e)
-		if err != nil {
-			return err
-		}
-		if c.JSON {
-			return c.PrintJSON(out)
-		}
-		fmt.Fprintf(c.Out, "Changed %s.\n", Clip(c.Args[0]))
-		return nil
-	}, k.ToDelete())) // the whole name, because nothing asks before it changes
+		return c.Say(out, err, "Changed %s.", Clip(c.Args[0]))
+	}, k.ToDelete()) // the whole name, because nothing asks before it changes
 	c.Flags().StringVar(&notes, "notes", "", "`text` for people")
 	if k.what != Models.what {
 		c.Flags().StringVar(&name, "name", "", "new `name`")

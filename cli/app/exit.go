@@ -89,8 +89,7 @@ func report(w io.Writer, err error, asJSON bool) int {
 	}
 	if asJSON {
 		p := api.Problem{Title: f.Title, Errors: f.Fields, Hint: f.Hint}
-		var sent *api.Problem
-		if errors.As(err, &sent) {
+		if sent, ok := errors.AsType[*api.Problem](err); ok {
 			p = *sent
 			p.Hint = f.Hint
 		}
@@ -110,12 +109,10 @@ func report(w io.Writer, err error, asJSON bool) int {
 
 // Explain turns any error into one that the user can understand.
 func Explain(err error) *Error {
-	var f *Error
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*Error](err); ok {
 		return f
 	}
-	var p *api.Problem
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[*api.Problem](err); ok {
 		return explainProblem(p)
 	}
 	if errors.Is(err, context.Canceled) {
@@ -164,8 +161,7 @@ func explainProblem(p *api.Problem) *Error {
 // other errors. An EOF or a timeout counts as a network error only if it comes from
 // a request.
 func explainNetwork(err error) *Error {
-	var proxy *client.ProxyError
-	if errors.As(err, &proxy) {
+	if proxy, ok := errors.AsType[*client.ProxyError](err); ok {
 		return &Error{Code: ExitUnreachable, Title: proxy.Error(), Hint: proxy.Hint(), Cause: err}
 	}
 	where := ""
@@ -224,8 +220,7 @@ func Clip(s string) string { return format.Cut(format.Clean(s), 60) }
 
 // Reason returns the text of a file error without operation and path.
 func Reason(err error) string {
-	var pe *fs.PathError
-	if errors.As(err, &pe) {
+	if pe, ok := errors.AsType[*fs.PathError](err); ok {
 		return pe.Err.Error()
 	}
 	return err.Error()

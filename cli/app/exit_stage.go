@@ -13,8 +13,7 @@ import (
 // It returns other errors, and nil, unchanged.
 func InvalidInput(err error) error {
 	const settings = "see docs/config.md for all settings and their values"
-	var field contract.FieldError
-	if errors.As(err, &field) {
+	if field, ok := errors.AsType[contract.FieldError](err); ok {
 		return Invalid(settings, "config %s %s", field.Field, field.Message)
 	}
 	var e *contract.Error

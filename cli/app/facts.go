@@ -8,9 +8,12 @@ import (
 
 // Facts prints aligned lines of names and values, as the show commands do.
 type Facts struct {
-	C    *Call
+	c    *Call
 	rows [][2]string
 }
+
+// Facts begins a list of facts.
+func (c *Call) Facts() *Facts { return &Facts{c: c} }
 
 // Add adds a line unless its value is empty.
 func (f *Facts) Add(name, value string) {
@@ -19,6 +22,10 @@ func (f *Facts) Add(name, value string) {
 	}
 }
 
+// AddIf adds a line under a condition.
+func (f *Facts) AddIf(condition bool, name, value string) { f.Add(name, If(condition, value, "")) }
+
+// Print prints the lines.
 func (f *Facts) Print() {
 	width := 0
 	for _, r := range f.rows {
@@ -27,8 +34,8 @@ func (f *Facts) Print() {
 	for _, r := range f.rows {
 		value := format.Clean(r[1])
 		if r[0] == "State" || r[0] == "Status" {
-			value = f.C.Screen.Style.State(value)
+			value = f.c.Screen.Style.State(value)
 		}
-		fmt.Fprintln(f.C.Out, format.Indent(f.C.Screen.Style.Faint(format.Fit(r[0], width))+"  ", value, f.C.Screen.Width))
+		fmt.Fprintln(f.c.Out, format.Indent(f.c.Screen.Style.Faint(format.Fit(r[0], width))+"  ", value, f.c.Screen.Width))
 	}
 }

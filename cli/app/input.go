@@ -50,3 +50,10 @@ func ReadLine(in io.Reader) (string, error) {
 	}
 	return strings.TrimSpace(string(line)), nil
 }
+
+// Confirm asks a question on standard error, and reports whether the answer is yes.
+func (c *Call) Confirm(question string) bool {
+	fmt.Fprint(c.Err, question+" [y/N] ")
+	answer, _ := ReadLine(c.Cmd.InOrStdin()) // no answer is a no
+	return strings.EqualFold(answer, "y") || strings.EqualFold(answer, "yes")
+}

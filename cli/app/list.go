@@ -2,7 +2,7 @@ package app
 
 import (
 	"cmp"
-	"fmt"
+	"slices"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/table"
@@ -23,13 +23,13 @@ func (l Listing[T]) Print(c *Call, items []T, err error) error {
 	case err != nil:
 		return err
 	case c.JSON:
-		return PrintList(c, items)
+		return c.PrintJSON(items)
 	case len(items) == 0 && l.Empty != "":
-		fmt.Fprintln(c.Out, l.Empty)
+		c.Println(l.Empty)
 		return nil
 	}
 	t := table.Table{Columns: l.Columns}
-	several := l.Home != nil && severalHomes(items, l.Home)
+	several := l.Home != nil && slices.ContainsFunc(items, func(v T) bool { return l.Home(v) != l.Home(items[0]) })
 	if several {
 		t.Columns = append(t.Columns, table.Column{Title: "WORKSPACE"})
 	}
@@ -40,15 +40,6 @@ func (l Listing[T]) Print(c *Call, items []T, err error) error {
 		}
 		t.Row(row...)
 	}
-	return c.Table(&t)
-}
-
-// severalHomes reports whether a list has things of several workspaces, so that it should say which.
-func severalHomes[T any](list []T, home func(T) string) bool {
-	for _, v := range list {
-		if home(v) != home(list[0]) {
-			return true
-		}
-	}
-	return false
+	c.Table(&t)
+	return nil
 }

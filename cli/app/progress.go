@@ -6,13 +6,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/view"
 )
 
 // Progress draws a progress bar on standard error if that is a terminal.
 type Progress struct {
-	mu    sync.Mutex // for moved
+	mu    sync.Mutex
 	Line  view.Transfer
 	c     *Call
 	scr   Screen
@@ -20,19 +19,15 @@ type Progress struct {
 	drawn time.Time
 }
 
+// Progress begins a bar for total bytes, or -1 if their number is unknown.
 func (c *Call) Progress(name string, total int64) *Progress {
 	return &Progress{Line: view.Transfer{Name: name, Total: total}, c: c, scr: c.ScreenOf(c.Err), start: c.Now()}
 }
 
-// Moved is like add and safe for concurrent use.
-func (p *Progress) Moved(n int64) {
+// Add counts n bytes and redraws the bar at most ten times a second. It is safe for concurrent use.
+func (p *Progress) Add(n int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.Add(n)
-}
-
-// Add counts n bytes and redraws the bar at most ten times a second.
-func (p *Progress) Add(n int64) {
 	p.Line.Done += n
 	if now := p.c.Now(); p.scr.Terminal && now.Sub(p.drawn) >= 100*time.Millisecond {
 		p.draw(now)
@@ -53,51 +48,33 @@ func (p *Progress) End() {
 	}
 }
 
+// Write counts bytes.
+func (p *Progress) Write(b []byte) (int, error) {
+	p.Add(int64(len(b)))
+	return len(b), nil
+}
+
 // Reader counts the bytes read from r. It is an io.Seeker if r is one, so that a failed
 // upload can be retried.
 func (p *Progress) Reader(r io.Reader) io.Reader {
-	if s, ok := r.(io.ReadSeeker); ok {
-		return &seekCounter{counter{r: r, p: p}, s}
+	if s, ok := r.(io.Seeker); ok {
+		return seekCounter{io.TeeReader(r, p), s, p}
 	}
-	return &counter{r: r, p: p}
-}
-
-type counter struct {
-	r io.Reader
-	p *Progress
-}
-
-func (c *counter) Read(b []byte) (int, error) {
-	n, err := c.r.Read(b)
-	c.p.Add(int64(n))
-	return n, err
+	return io.TeeReader(r, p)
 }
 
 type seekCounter struct {
-	counter
+	io.Reader
 	s io.Seeker
+	p *Progress
 }
 
-func (c *seekCounter) Seek(offset int64, whence int) (int64, error) {
+func (c seekCounter) Seek(offset int64, whence int) (int64, error) {
 	at, err := c.s.Seek(offset, whence)
 	if err == nil {
 		c.p.Line.Done = at
 	}
 	return at, err
-}
-
-// Writer counts the bytes written to w.
-func (p *Progress) Writer(w io.Writer) io.Writer { return &countWriter{w, p} }
-
-type countWriter struct {
-	w io.Writer
-	p *Progress
-}
-
-func (c *countWriter) Write(b []byte) (int, error) {
-	n, err := c.w.Write(b)
-	c.p.Add(int64(n))
-	return n, err
 }
 
 // Follow shows the progress of a request until end is called.
@@ -119,7 +96,7 @@ func (c *Call) Follow(r *ImportRequest) (end func()) {
 	}
 	r.Notice = func(text string) {
 		end()
-		fmt.Fprintln(c.Err, format.Indent("Waiting: ", format.Clean(text), c.ScreenOf(c.Err).Width))
+		c.Remark("Waiting: ", text)
 	}
 	return end
 }

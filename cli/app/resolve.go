@@ -2,13 +2,15 @@ package app
 
 import (
 	"cmp"
-	"errors"
+	"context"
 	"fmt"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/internal/human"
 )
@@ -17,9 +19,31 @@ import (
 type Kind struct {
 	what string         // such as "job"
 	full *regexp.Regexp // matches whole ids, which are used without a lookup
-	list func(*Call) ([]named, error)
+	list func(*Call) ([]Named, error)
 
 	wholeNames bool // the start of a name is not enough
+}
+
+// Named is a thing in the mesh. Note helps to tell it from others of that name, and the shell shows Label
+// beside the id. A thing without an ID is left out.
+type Named struct{ ID, Name, Note, Label string }
+
+// KindOf returns the kind of the things that list returns.
+func KindOf[T any](what string, full *regexp.Regexp, list func(*client.Client, context.Context) ([]T, error), name func(*Call, T) Named) Kind {
+	return KindIn(what, full, func(c *Call) ([]T, error) { return list(c.Mesh, c.Ctx) }, name)
+}
+
+// KindIn is like KindOf, for things that depend on the arguments of the command.
+func KindIn[T any](what string, full *regexp.Regexp, list func(*Call) ([]T, error), name func(*Call, T) Named) Kind {
+	return Kind{what: what, full: full, list: func(c *Call) (out []Named, err error) {
+		items, err := list(c)
+		for _, item := range items {
+			if n := name(c, item); n.ID != "" {
+				out = append(out, n)
+			}
+		}
+		return out, err
+	}}
 }
 
 // ToDelete returns the kind for a command that deletes: a name must be whole, so that nobody
@@ -29,34 +53,39 @@ func (k Kind) ToDelete() Kind {
 	return k
 }
 
-// named is a thing in the mesh. The note helps to tell it from others of that name.
-type named struct{ id, name, note string }
-
+// The kinds that several subjects refer to.
 var (
-	Jobs = Kind{what: "job", full: regexp.MustCompile(`^job_[0-9A-Z]{26}$`), list: func(c *Call) ([]named, error) {
-		list, err := c.Mesh.Jobs(c.Ctx)
-		return each(list, func(j api.JobSummary) named {
-			return named{j.ID, j.Name, fmt.Sprintf("%s, submitted %s ago", j.State, human.Age(j.CreatedAt, c.Now()))}
-		}), err
-	}}
-	Datasets = Kind{what: "dataset", full: DatasetID, list: func(c *Call) ([]named, error) {
-		list, err := c.Mesh.Datasets(c.Ctx)
-		return each(list, func(d api.Dataset) named {
-			return named{d.ID, d.Name, fmt.Sprintf("%s, uploaded %s ago", human.Bytes(d.Size), human.Age(d.CreatedAt, c.Now()))}
-		}), err
-	}}
-	Nodes = Kind{what: "node", full: regexp.MustCompile(`^node_[0-9a-f]{12}$`), list: func(c *Call) ([]named, error) {
-		list, err := c.Mesh.Nodes(c.Ctx)
-		return each(list, func(n api.Node) named { return named{n.ID, n.Name, string(n.Status)} }), err
-	}}
-	Models = Kind{what: "model", list: func(c *Call) ([]named, error) {
-		list, err := c.Mesh.Models(c.Ctx)
-		return each(list, func(m api.Model) named { return named{id: m.Name, note: m.Architecture} }), err
-	}}
+	Jobs     = JobsIn()
+	Datasets = KindOf("dataset", DatasetID, (*client.Client).Datasets, func(c *Call, d api.Dataset) Named {
+		return Named{d.ID, d.Name, fmt.Sprintf("%s, uploaded %s ago", human.Bytes(d.Size), c.Age(d.CreatedAt)), d.Name}
+	})
+	Nodes = KindOf("node", regexp.MustCompile(`^node_[0-9a-f]{12}$`), (*client.Client).Nodes, func(_ *Call, n api.Node) Named {
+		return Named{n.ID, n.Name, string(n.Status), n.Name + " " + NodeStatus(n)}
+	})
+	Models = KindOf("model", nil, (*client.Client).Models, func(_ *Call, m api.Model) Named {
+		return Named{ID: m.Name, Note: m.Architecture, Label: m.Architecture}
+	})
+	Workspaces = KindOf("workspace", nil, (*client.Client).Workspaces, func(_ *Call, w api.WorkspaceInfo) Named { return Named{ID: w.Name} })
 )
 
+// The forms of whole ids.
+var (
+	DatasetID = regexp.MustCompile(`^ds_[0-9a-f]{16}$`)
+	jobID     = regexp.MustCompile(`^job_[0-9A-Z]{26}$`)
+)
+
+// JobsIn returns the kind of the jobs in these states, or of all jobs without states.
+func JobsIn(states ...api.JobState) Kind {
+	return KindOf("job", jobID, (*client.Client).Jobs, func(c *Call, j api.JobSummary) Named {
+		if len(states) > 0 && !slices.Contains(states, j.State) {
+			return Named{}
+		}
+		return Named{j.ID, j.Name, fmt.Sprintf("%s, submitted %s ago", j.State, c.Age(j.CreatedAt)), string(j.State) + " " + j.Name}
+	})
+}
+
 // JobsAndModels is what can answer questions: a base model, or a job with its tuned model.
-var JobsAndModels = Kind{what: "model", full: Jobs.full, list: func(c *Call) ([]named, error) {
+var JobsAndModels = Kind{what: "model", full: Jobs.full, list: func(c *Call) ([]Named, error) {
 	jobs, err := Jobs.list(c)
 	if err != nil {
 		return nil, err
@@ -64,14 +93,6 @@ var JobsAndModels = Kind{what: "model", full: Jobs.full, list: func(c *Call) ([]
 	models, err := Models.list(c)
 	return append(jobs, models...), err
 }}
-
-func each[T any](list []T, of func(T) named) []named {
-	out := make([]named, 0, len(list))
-	for _, v := range list {
-		out = append(out, of(v))
-	}
-	return out
-}
 
 // mostCandidates limits how many candidates an error lists.
 const mostCandidates = 10
@@ -90,34 +111,28 @@ func (c *Call) Find(k Kind, word string) (string, error) {
 		_, rest, _ := strings.Cut(id, "_")
 		return start(id) || start(rest)
 	}
-	for _, matches := range []func(named) bool{
-		func(n named) bool { return n.id == word },
-		func(n named) bool { return n.name == word },
-		func(n named) bool {
+	for _, matches := range []func(Named) bool{
+		func(n Named) bool { return n.ID == word },
+		func(n Named) bool { return n.Name == word },
+		func(n Named) bool {
 			if k.wholeNames {
-				return k.full != nil && startOfID(n.id)
+				return k.full != nil && startOfID(n.ID)
 			}
-			return startOfID(n.id) || start(n.name)
+			return startOfID(n.ID) || start(n.Name)
 		},
 	} {
-		var found []named
-		for _, n := range all {
-			if matches(n) {
-				found = append(found, n)
-			}
-		}
-		switch len(found) {
+		switch found := slices.DeleteFunc(slices.Clone(all), func(n Named) bool { return !matches(n) }); len(found) {
 		case 0:
 		case 1:
-			return found[0].id, nil
+			return found[0].ID, nil
 		default:
 			return "", ambiguous(k, word, found)
 		}
 	}
 	if k.wholeNames {
 		for _, n := range all {
-			if startOfID(n.id) || start(n.name) {
-				return "", Invalid("write the whole name, or the id", "%q is only the start of the %s %s", Clip(word), k.what, Clip(cmp.Or(n.name, n.id)))
+			if startOfID(n.ID) || start(n.Name) {
+				return "", Invalid("write the whole name, or the id", "%q is only the start of the %s %s", Clip(word), k.what, Clip(cmp.Or(n.Name, n.ID)))
 			}
 		}
 	}
@@ -125,10 +140,10 @@ func (c *Call) Find(k Kind, word string) (string, error) {
 		Detail: fmt.Sprintf("there is no %s %q", k.what, Clip(word)), Hint: fmt.Sprintf("list them with `tunemesh %s list`", k.what)}
 }
 
-func ambiguous(k Kind, word string, found []named) error {
+func ambiguous(k Kind, word string, found []Named) error {
 	f := &Error{Code: ExitUsage, Title: fmt.Sprintf("%q can mean %s", Clip(word), human.Plural(len(found), k.what)), Hint: "write more of the name, or the id"}
 	for _, n := range found[:min(len(found), mostCandidates)] {
-		f.Fields = append(f.Fields, api.FieldError{Field: n.id, Message: strings.TrimPrefix(format.Cut(format.Clean(n.name), 40)+", "+n.note, ", ")})
+		f.Fields = append(f.Fields, api.FieldError{Field: n.ID, Message: strings.TrimPrefix(format.Cut(format.Clean(n.Name), 40)+", "+n.Note, ", ")})
 	}
 	if more := len(found) - mostCandidates; more > 0 {
 		f.Fields = append(f.Fields, api.FieldError{Field: "...", Message: fmt.Sprintf("and %d more", more)})
@@ -136,41 +151,24 @@ func ambiguous(k Kind, word string, found []named) error {
 	return f
 }
 
-// Naming wraps a command whose first arguments name things of these kinds. The command gets their
-// ids. An argument that is missing is left out.
-func Naming(run func(*Call) error, kinds ...Kind) func(*Call) error {
-	return func(c *Call) error {
-		args := append([]string(nil), c.Args...)
-		for i := range min(len(args), len(kinds)) {
-			id, err := c.Find(kinds[i], args[i])
-			if err != nil {
-				return err
-			}
-			args[i] = id
+// Resolve replaces the first arguments, which name things of these kinds, by their ids.
+func (c *Call) Resolve(kinds ...Kind) (err error) {
+	for i := range min(len(c.Args), len(kinds)) {
+		if c.Args[i], err = c.Find(kinds[i], c.Args[i]); err != nil {
+			return err
 		}
-		c.Args = args
-		return run(c)
 	}
+	return nil
 }
 
-func IsNotFound(err error) bool {
-	var p *api.Problem
-	return errors.As(err, &p) && p.Status == http.StatusNotFound
-}
-
-// FindAll replaces all arguments with ids.
-func (c *Call) FindAll(k Kind) error {
-	kinds := make([]Kind, len(c.Args))
-	for i := range kinds {
-		kinds[i] = k
+// FindDataset is Find for a word that could also have been the name of a file.
+func (c *Call) FindDataset(word string) (string, error) {
+	id, err := c.Find(Datasets, word)
+	if client.IsNotFound(err) {
+		return "", NoData(word)
 	}
-	ids := *c
-	err := Naming(func(found *Call) error { ids.Args = found.Args; return nil }, kinds...)(&ids)
-	c.Args = ids.Args
-	return err
+	return id, err
 }
-
-var DatasetID = regexp.MustCompile(`^ds_[0-9a-f]{16}$`)
 
 // NoData returns the error for a name that is neither a file nor a dataset.
 func NoData(name string) error {

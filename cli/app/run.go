@@ -25,8 +25,7 @@ func Prepare(c *cobra.Command) {
 		if words := c.Flags().Args(); c.HasSubCommands() && len(words) > 0 { // the flag belongs to a mistyped subcommand
 			return noCommand(c, words[0])
 		}
-		var unknown *pflag.NotExistError
-		if errors.As(err, &unknown) && c.Flags().Lookup("set") != nil {
+		if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok && c.Flags().Lookup("set") != nil {
 			name := strings.ReplaceAll(unknown.GetSpecifiedName(), "-", "_")
 			if near := contract.Suggest(name); len(near) > 0 && len(name) > 1 {
 				return Invalid("settings of the job are written as --set "+near[0]+"=VALUE", "%s", err)

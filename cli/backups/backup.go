@@ -8,7 +8,6 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/app"
-	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
 	"github.com/tunemesh/tunemesh/internal/human"
 )
@@ -46,23 +45,11 @@ func backupNow(a *app.App) *cobra.Command {
 "tunemesh backup schedule" says.
 With --json: api.Backup.`,
 		Example: `  tunemesh backup now`,
-		Args:    app.NoArgs,
 		RunE: a.Online(func(c *app.Call) error {
 			b, err := c.Mesh.MakeBackup(c.Ctx)
-			if err != nil {
-				return err
-			}
-			if c.JSON {
-				return c.PrintJSON(b)
-			}
-			fmt.Fprintln(c.Out, backupText(b))
-			return nil
+			return c.Say(b, err, "Made backup %s: %s, in the %s.", b.Name, human.Bytes(b.Bytes), strings.Join(b.Places, " and the "))
 		}),
 	}
-}
-
-func backupText(b api.Backup) string {
-	return fmt.Sprintf("Made backup %s: %s, in the %s.", b.Name, human.Bytes(b.Bytes), strings.Join(b.Places, " and the "))
 }
 
 func backupList(a *app.App) *cobra.Command {
@@ -72,40 +59,30 @@ func backupList(a *app.App) *cobra.Command {
 		Long:  "List the stored backups, newest first. After the loss of a cluster, a new one\nfinds those in the same object store.\nWith --json: api.Backups.",
 		Example: `  tunemesh backup list
   tunemesh backup list --json | jq -r '.items[0].name'`,
-		Args: app.NoArgs,
 		RunE: a.Online(func(c *app.Call) error {
 			list, err := c.Mesh.Backups(c.Ctx)
-			if err != nil {
-				return err
-			}
-			if c.JSON {
-				return c.PrintJSON(list)
-			}
-			return printBackups(c, list)
+			return c.Result(list, err, func() { printBackups(c, list) })
 		}),
 	}
 }
 
-func printBackups(c *app.Call, list api.Backups) error {
+func printBackups(c *app.Call, list api.Backups) {
 	if len(list.Items) == 0 {
-		fmt.Fprintln(c.Out, "There are no backups yet.")
+		c.Println("There are no backups yet.")
 	} else {
 		t := table.Table{Columns: []table.Column{{Title: "NAME"}, {Title: "TAKEN"}, {Title: "SIZE", Right: true}, {Title: "STORED IN"}}}
 		for _, b := range list.Items {
 			t.Row(b.Name, c.When(b.TakenAt), human.Bytes(b.Bytes), strings.Join(b.Places, ", "))
 		}
-		if err := c.Table(&t); err != nil {
-			return err
-		}
+		c.Table(&t)
 	}
 	for _, reason := range list.Unreadable {
-		fmt.Fprintln(c.Err, format.Indent("Warning: ", "cannot list the backups in the "+format.Clean(reason), c.ScreenOf(c.Err).Width))
+		c.Warn("cannot list the backups in the %s", reason)
 	}
 	if list.Schedule.Every == "" {
 		fmt.Fprintln(c.Err, "No backups are scheduled: see `tunemesh backup schedule --help`.")
 	}
 	if list.Failure != "" {
-		fmt.Fprintln(c.Err, format.Indent("Warning: ", "the last backup failed: "+format.Clean(list.Failure), c.ScreenOf(c.Err).Width))
+		c.Warn("the last backup failed: %s", list.Failure)
 	}
-	return nil
 }

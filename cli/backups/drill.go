@@ -1,8 +1,10 @@
 package backups
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"time"
 
@@ -50,7 +52,6 @@ If the backup does not work, or files are missing, the exit code is 1. With --js
 "missing": array of api.Artifact, "deleted_since"}.`,
 		Example: `  tunemesh backup drill --key-file tunemesh-backup.key
   tunemesh backup drill 20261222T020000Z --key-file tunemesh-backup.key --json | jq .works`,
-		Args: app.AtMost(1),
 		RunE: a.Online(func(c *app.Call) error { return runDrill(c, chosen) }),
 	}
 	chosen.define(c)
@@ -62,7 +63,6 @@ func runDrill(c *app.Call, chosen chosenBackup) error {
 	if err != nil {
 		return err
 	}
-	defer f.Close()
 	out := drill{Backup: name, Tokens: []string{}, Missing: []api.Artifact{}}
 	start := time.Now()
 	copied, err := c.ThrowAway(c.Ctx)
@@ -103,7 +103,7 @@ const (
 
 // rehearse restores a snapshot into a new mesh, compares what it then knows with the snapshot, and
 // returns a sample of the files that it refers to.
-func rehearse(c *app.Call, target app.Context, f temporaryFile, out *drill) ([]owned, error) {
+func rehearse(c *app.Call, target app.Context, f *os.File, out *drill) ([]owned, error) {
 	mesh := c.Connect(target, 0)
 	preview, err := mesh.PreviewRestore(c.Ctx, f, false)
 	if err != nil {
@@ -164,19 +164,13 @@ func stillReferred(c *app.Call, files []owned, out *drill) ([]api.Artifact, erro
 	for _, d := range datasets {
 		exists["dataset "+d.ID] = true
 	}
-	if err == nil {
-		var models []api.Model
-		models, err = c.Mesh.Models(c.Ctx)
-		for _, m := range models {
-			exists["model "+m.Name] = true
-		}
+	models, modelsErr := c.Mesh.Models(c.Ctx)
+	for _, m := range models {
+		exists["model "+m.Name] = true
 	}
-	if err == nil {
-		var jobs []api.JobSummary
-		jobs, err = c.Mesh.Jobs(c.Ctx)
-		for _, j := range jobs {
-			exists["job "+j.ID] = true
-		}
+	jobs, jobsErr := c.Mesh.Jobs(c.Ctx)
+	for _, j := range jobs {
+		exists["job "+j.ID] = true
 	}
 	var sample []api.Artifact
 	for _, o := range files {
@@ -190,33 +184,28 @@ func stillReferred(c *app.Call, files []owned, out *drill) ([]api.Artifact, erro
 			}
 		}
 	}
-	return sample, err
+	return sample, cmp.Or(err, modelsErr, jobsErr)
 }
 
 func printDrill(c *app.Call, d drill) error {
-	if c.JSON {
-		if err := c.PrintJSON(d); err != nil {
-			return err
-		}
-	} else {
-		f := app.Facts{C: c}
+	err := c.Result(d, nil, func() {
+		f := c.Facts()
 		f.Add("Backup", fmt.Sprintf("%s, taken %s", d.Backup, c.When(d.TakenAt)))
 		f.Add("Restored", "into a throw-away mesh in "+human.Seconds(d.Seconds))
 		f.Add("Found", strings.Join([]string{human.Plural(d.Jobs, "job"), human.Plural(d.Datasets, "dataset"), human.Plural(d.Models, "model"), human.Plural(d.Nodes, "node"), human.Plural(len(d.Tokens), "token") + tokenNames(d.Tokens)}, ", "))
 		f.Add("Files", drillFilesText(d))
 		f.Print()
 		for _, m := range d.Missing[:min(len(d.Missing), 10)] {
-			fmt.Fprintf(c.Out, "  missing: %s/%s\n", format.Clean(m.Bucket), format.Clean(m.Key))
+			c.Printf("  missing: %s/%s\n", format.Clean(m.Bucket), format.Clean(m.Key))
 		}
-		fmt.Fprintln(c.Out)
-	}
-	if !d.Works {
+		if c.Println(); d.Works {
+			c.Println(c.Screen.Style.Good("The backup works."))
+		}
+	})
+	if err == nil && !d.Works {
 		return &app.Error{Code: app.ExitJobFailed, Silent: c.JSON, Title: "the state can be restored, but files that it refers to are missing in the object store", Hint: "restore them from the copy of the buckets: see docs/cluster.md#backups"}
 	}
-	if !c.JSON {
-		fmt.Fprintln(c.Out, c.Screen.Style.Good("The backup works."))
-	}
-	return nil
+	return err
 }
 
 func tokenNames(names []string) string {
@@ -233,11 +222,7 @@ func tokenNames(names []string) string {
 
 func drillFilesText(d drill) string {
 	text := fmt.Sprintf("%d checked in the object store", d.FilesChecked)
-	if len(d.Missing) == 0 {
-		text += ", all are there"
-	} else {
-		text += fmt.Sprintf(", %d missing", len(d.Missing))
-	}
+	text += app.If(len(d.Missing) == 0, ", all are there", fmt.Sprintf(", %d missing", len(d.Missing)))
 	if d.Deleted > 0 {
 		text += fmt.Sprintf("; skipped those of %d jobs, datasets and models that were deleted since", d.Deleted)
 	}

@@ -2,10 +2,10 @@ package backups
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -43,13 +43,11 @@ The command lists the tokens that become valid again and asks before it changes 
 use --yes. If the cluster has jobs or datasets, it needs --force. With --json: snapshot.Summary.`,
 		Example: `  tunemesh backup restore --key-file tunemesh-backup.key
   tunemesh backup restore 20261222T020000Z --key-file tunemesh-backup.key --force`,
-		Args: app.AtMost(1),
 		RunE: a.Online(func(c *app.Call) error {
 			f, name, err := openBackup(c, chosen)
 			if err != nil {
 				return err
 			}
-			defer f.Close()
 			return restoreFrom(c, f, "backup "+name, force, yes)
 		}),
 	}
@@ -59,19 +57,18 @@ use --yes. If the cluster has jobs or datasets, it needs --force. With --json: s
 	return c
 }
 
-// temporaryFile is deleted when it is closed.
-type temporaryFile struct{ *os.File }
-
-func newTemporary() (temporaryFile, error) {
-	f, err := os.CreateTemp("", "tunemesh-backup-*") // mode 0600
-	return temporaryFile{f}, err
+// temporary returns a file that only this user can read. It is deleted when the command has ended.
+func temporary(c *app.Call) (*os.File, error) {
+	f, err := os.CreateTemp("", "tunemesh-backup-*")
+	if err == nil {
+		c.Cleanup(func() error { return errors.Join(f.Close(), os.Remove(f.Name())) })
+	}
+	return f, err
 }
-
-func (t temporaryFile) Close() error { return errors.Join(t.File.Close(), os.Remove(t.Name())) }
 
 // openBackup finds the backup that the user wants, decrypts it into a temporary file, and returns
 // the file and the backup's name.
-func openBackup(c *app.Call, chosen chosenBackup) (out temporaryFile, name string, err error) {
+func openBackup(c *app.Call, chosen chosenBackup) (out *os.File, name string, err error) {
 	if chosen.keyFile == "" {
 		return out, "", app.Invalid("add --key-file FILE", "backups are encrypted: this command needs the key file that `tunemesh backup schedule` created")
 	}
@@ -82,53 +79,38 @@ func openBackup(c *app.Call, chosen chosenBackup) (out temporaryFile, name strin
 	if err != nil {
 		return out, "", err
 	}
-	word := ""
-	if len(c.Args) > 0 {
-		word = c.Args[0]
-	}
-	in, err := os.Open(word)
-	if err == nil {
-		name = word
-	} else {
-		var stored temporaryFile
-		if name, err = findBackup(c, word); err != nil {
-			return out, "", err
+	name = c.Arg(0)
+	in, err := os.Open(name)
+	if err != nil {
+		if name, err = findBackup(c, name); err != nil {
+			return nil, "", err
 		}
-		if stored, err = newTemporary(); err != nil {
-			return out, "", err
+		if in, err = temporary(c); err != nil {
+			return nil, "", err
 		}
-		defer stored.Close()
-		if err = c.Mesh.DownloadBackup(c.Ctx, name, chosen.unverified, stored); err != nil {
-			return out, "", err
+		if err = c.Mesh.DownloadBackup(c.Ctx, name, chosen.unverified, in); err != nil {
+			return nil, "", err
 		}
-		if _, err = stored.Seek(0, io.SeekStart); err != nil {
-			return out, "", err
+		if _, err = in.Seek(0, io.SeekStart); err != nil {
+			return nil, "", err
 		}
-		in = stored.File
 	}
 	defer in.Close()
-	if out, err = newTemporary(); err != nil {
-		return out, "", err
+	if out, err = temporary(c); err != nil {
+		return nil, "", err
 	}
-	if err = decrypt(out, in, key); err != nil {
-		_ = out.Close()
-		if errors.Is(err, sealed.ErrWrongKey) {
-			return out, "", app.Invalid("use the key file that the schedule had when the backup was made", "%s does not decrypt backup %s", app.Clip(chosen.keyFile), app.Clip(name))
-		}
-		return out, "", app.Invalid("choose another one from `tunemesh backup list`", "backup %s is damaged or was changed: %s", app.Clip(name), err)
-	}
-	return out, name, nil
-}
-
-func decrypt(out io.WriteSeeker, in io.Reader, key sealed.Key) error {
 	plain, err := sealed.Open(in, key)
 	if err == nil {
-		_, err = io.Copy(out, plain)
+		_, err = io.Copy(out, plain) // the client rewinds the file
 	}
-	if err == nil {
-		_, err = out.Seek(0, io.SeekStart)
+	switch {
+	case errors.Is(err, sealed.ErrWrongKey):
+		const hint = "use the key file that the schedule had when the backup was made"
+		return nil, "", app.Invalid(hint, "%s does not decrypt backup %s", app.Clip(chosen.keyFile), app.Clip(name))
+	case err != nil:
+		return nil, "", app.Invalid("choose another one from `tunemesh backup list`", "backup %s is damaged or was changed: %s", app.Clip(name), err)
 	}
-	return err
+	return out, name, nil
 }
 
 // findBackup returns the name of the newest backup that starts with word.
@@ -137,19 +119,14 @@ func findBackup(c *app.Call, word string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	var found []api.Backup
-	for _, b := range list.Items {
-		if strings.HasPrefix(b.Name, word) {
-			found = append(found, b)
-		}
-	}
+	found := slices.DeleteFunc(list.Items, func(b api.Backup) bool { return !strings.HasPrefix(b.Name, word) })
 	switch {
 	case len(found) == 0 && word == "":
 		return "", app.Invalid("a backup in a folder can be given as a file: tunemesh backup restore FILE", "there are no backups in the object store")
 	case len(found) == 0:
 		return "", app.Invalid("list them with `tunemesh backup list`", "there is no backup %q, and no such file", app.Clip(word))
 	case len(found) > 1 && word != "":
-		return "", app.Invalid("use more of its name", "%s", fmt.Sprintf("%d backups start with %s", len(found), app.Clip(word)))
+		return "", app.Invalid("use more of its name", "%d backups start with %s", len(found), app.Clip(word))
 	}
 	return found[0].Name, nil
 }

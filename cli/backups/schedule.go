@@ -18,6 +18,7 @@ import (
 	"github.com/tunemesh/tunemesh/cli/disk"
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/internal/human"
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 func backupSchedule(a *app.App) *cobra.Command {
@@ -41,24 +42,21 @@ With --json: api.BackupStatus.`,
   tunemesh backup schedule --every 6h --folder /mnt/nas/tunemesh
   tunemesh backup schedule --keep-days 30 --keep-weeks 52
   tunemesh backup schedule --off`,
-		Args: app.NoArgs,
 		RunE: a.Online(func(c *app.Call) error {
 			before, err := c.Mesh.BackupSchedule(c.Ctx)
 			if err != nil {
 				return err
 			}
-			changed := c.Cmd.Flags().Changed
-			if !anyChanged(changed, "every", "bucket", "folder", "keep-days", "keep-weeks", "off", "key-file", "recipient") {
-				return printSchedule(c, before)
-			}
-			interval := app.ShortDuration(every)
-			if off {
-				interval = ""
-			}
 			change := api.BackupScheduleChange{
-				Every:  app.Given(off || changed("every"), interval),
-				Bucket: app.Given(changed("bucket"), s.Bucket), Folder: app.Given(changed("folder"), s.Folder),
-				KeepDays: app.Given(changed("keep-days"), s.KeepDays), KeepWeeks: app.Given(changed("keep-weeks"), s.KeepWeeks),
+				Every: app.Given(c, "every", app.ShortDuration(every)), Bucket: app.Given(c, "bucket", s.Bucket), Folder: app.Given(c, "folder", s.Folder),
+				KeepDays: app.Given(c, "keep-days", s.KeepDays), KeepWeeks: app.Given(c, "keep-weeks", s.KeepWeeks),
+			}
+			if off {
+				change.Every = new("")
+			}
+			settings := []string{"every", "bucket", "folder", "keep-days", "keep-weeks", "off", "key-file", "recipient"}
+			if !slices.ContainsFunc(settings, c.Cmd.Flags().Changed) {
+				return printSchedule(c, before)
 			}
 			next := change.Of(before.Schedule)
 			if !off && next.Every == "" {
@@ -87,15 +85,6 @@ With --json: api.BackupStatus.`,
 	app.NaturalVar(c, &s.KeepWeeks, "keep-weeks", api.FirstBackupSchedule.KeepWeeks, "keep one backup a week for this many weeks; with 0 for both, all backups are kept")
 	f.BoolVar(&off, "off", false, "make no more scheduled backups; those that exist stay")
 	return c
-}
-
-func anyChanged(changed func(string) bool, names ...string) bool {
-	for _, n := range names {
-		if changed(n) {
-			return true
-		}
-	}
-	return false
 }
 
 // backupRecipients returns new public keys to encrypt for, or nil to keep those that the schedule has. It
@@ -153,7 +142,7 @@ func createKey(c *app.Call, path string) (sealed.Key, error) {
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return key, fmt.Errorf("write %s: %w", path, err)
 	}
-	fmt.Fprintln(c.Err, format.Indent("", fmt.Sprintf("Created %s. Only this file can decrypt the backups. Copy it now to a place outside the cluster, such as a password manager.", format.Clean(path)), c.ScreenOf(c.Err).Width))
+	c.Remark("", fmt.Sprintf("Created %s. Only this file can decrypt the backups. Copy it now to a place outside the cluster, such as a password manager.", format.Clean(path)))
 	return key, nil
 }
 
@@ -183,7 +172,7 @@ func keptInside(keyFile, backups string) string {
 const firstBackupTime = 30 * time.Second
 
 // awaitFirst waits for the first backup, so that the user sees whether the schedule works. If the key
-// or the places have changed, it makes a backup with the new ones.
+// or the destinations have changed, it makes a backup with the new ones.
 func awaitFirst(c *app.Call, before api.BackupSchedule, s api.BackupStatus) (api.BackupStatus, error) {
 	now := s.Schedule
 	moved := !slices.Equal(now.Recipients, before.Recipients) || now.Bucket != before.Bucket || now.Folder != before.Folder
@@ -194,12 +183,10 @@ func awaitFirst(c *app.Call, before api.BackupSchedule, s api.BackupStatus) (api
 		return c.Mesh.BackupSchedule(c.Ctx)
 	}
 	for end := time.Now().Add(firstBackupTime); now.Every != "" && s.Last == nil && s.Failure == "" && time.Now().Before(end); {
-		select {
-		case <-c.Ctx.Done():
-			return s, c.Ctx.Err()
-		case <-time.After(200 * time.Millisecond):
+		err := wait.Sleep(c.Ctx, 200*time.Millisecond)
+		if err != nil {
+			return s, err
 		}
-		var err error
 		if s, err = c.Mesh.BackupSchedule(c.Ctx); err != nil {
 			return s, err
 		}
@@ -208,36 +195,34 @@ func awaitFirst(c *app.Call, before api.BackupSchedule, s api.BackupStatus) (api
 }
 
 func printSchedule(c *app.Call, s api.BackupStatus) error {
-	if c.JSON {
-		return c.PrintJSON(s)
-	}
-	if s.Schedule.Every == "" {
-		fmt.Fprintln(c.Out, "No backups are scheduled. To start: tunemesh backup schedule --every 24h --key-file tunemesh-backup.key")
-		return nil
-	}
-	var places []string
-	if s.Schedule.Bucket {
-		places = append(places, "the bucket "+api.BucketBackups)
-	}
-	if s.Schedule.Folder != "" {
-		places = append(places, s.Schedule.Folder)
-	}
-	f := app.Facts{C: c}
-	f.Add("Every", app.ShortDuration(s.Schedule.Interval()))
-	f.Add("Stored in", strings.Join(places, " and "))
-	f.Add("Kept", keepText(s.Schedule))
-	f.Add("Encrypted for", strings.Join(s.Schedule.Recipients, ", "))
-	last := "none yet"
-	if s.Last != nil {
-		last = fmt.Sprintf("%s, %s", s.Last.Name, human.Bytes(s.Last.Bytes))
-	}
-	f.Add("Last backup", last)
-	if s.NextAt != nil && s.Failure == "" {
-		f.Add("Next backup", "in "+human.Duration(s.NextAt.Sub(c.Now())))
-	}
-	f.Add("Failure", s.Failure)
-	f.Print()
-	return nil
+	return c.Result(s, nil, func() {
+		if s.Schedule.Every == "" {
+			c.Println("No backups are scheduled. To start: tunemesh backup schedule --every 24h --key-file tunemesh-backup.key")
+			return
+		}
+		var destinations []string
+		if s.Schedule.Bucket {
+			destinations = append(destinations, "the bucket "+api.BucketBackups)
+		}
+		if s.Schedule.Folder != "" {
+			destinations = append(destinations, s.Schedule.Folder)
+		}
+		f := c.Facts()
+		f.Add("Every", app.ShortDuration(s.Schedule.Interval()))
+		f.Add("Stored in", strings.Join(destinations, " and "))
+		f.Add("Kept", keepText(s.Schedule))
+		f.Add("Encrypted for", strings.Join(s.Schedule.Recipients, ", "))
+		last := "none yet"
+		if s.Last != nil {
+			last = fmt.Sprintf("%s, %s", s.Last.Name, human.Bytes(s.Last.Bytes))
+		}
+		f.Add("Last backup", last)
+		if s.NextAt != nil && s.Failure == "" {
+			f.Add("Next backup", "in "+human.Duration(s.NextAt.Sub(c.Now())))
+		}
+		f.Add("Failure", s.Failure)
+		f.Print()
+	})
 }
 
 func keepText(s api.BackupSchedule) string {

@@ -1,7 +1,6 @@
 package backups
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -9,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -55,7 +53,6 @@ created. Only you can read the file (mode 0600), since it contains the cluster's
 With --json: snapshot.Summary.`,
 		Example: `  tunemesh snapshot save monday.snapshot
   tunemesh snapshot save --stale --server http://10.0.0.6:7700 that-server.snapshot`,
-		Args: app.ExactArgs("FILE"),
 		RunE: a.Online(func(c *app.Call) error { return saveSnapshot(c, c.Args[0], stale, force) }),
 	}
 	c.Flags().BoolVar(&stale, "stale", false, "save the state of one server even without a leader; it may be out of date")
@@ -100,7 +97,6 @@ func snapshotInspect(a *app.App) *cobra.Command {
 		Long:  "Verify a snapshot and show its contents. This needs no server.\nWith --json: snapshot.Summary.",
 		Example: `  tunemesh snapshot inspect monday.snapshot
   tunemesh snapshot inspect monday.snapshot --json | jq .rows.jobs`,
-		Args: app.ExactArgs("FILE"),
 		RunE: a.Offline(func(c *app.Call) error {
 			f, err := os.Open(c.Args[0])
 			if err != nil {
@@ -131,7 +127,6 @@ has jobs or datasets, the command needs --force.
 With --json: snapshot.Summary.`,
 		Example: `  tunemesh snapshot restore monday.snapshot
   tunemesh snapshot restore monday.snapshot --force --yes`,
-		Args: app.ExactArgs("FILE"),
 		RunE: a.Online(func(c *app.Call) error { return restoreSnapshot(c, c.Args[0], force, yes) }),
 	}
 	c.Flags().BoolVar(&force, "force", false, "discard the cluster's current jobs and datasets")
@@ -152,8 +147,7 @@ func restoreSnapshot(c *app.Call, path string, force, yes bool) error {
 func restoreFrom(c *app.Call, f io.ReadSeeker, path string, force, yes bool) error {
 	// The client checks the file before it sends a request.
 	fault := func(err error) error {
-		var asked *client.CallError
-		if errors.As(err, &asked) {
+		if asked, ok := errors.AsType[*client.CallError](err); ok {
 			return err
 		}
 		return badSnapshot(path, err)
@@ -191,9 +185,7 @@ func confirmTokens(c *app.Call, p api.RestorePreview) error {
 	if err := t.Write(c.Err, c.ScreenOf(c.Err).TableWidth(), c.ScreenOf(c.Err).Style); err != nil {
 		return err
 	}
-	fmt.Fprint(c.Err, "\nRestore the snapshot? Revoke unwanted tokens afterwards with `tunemesh token revoke ID`. [y/N] ")
-	answer, _ := bufio.NewReader(c.Cmd.InOrStdin()).ReadString('\n')
-	if answer = strings.ToLower(strings.TrimSpace(answer)); answer == "y" || answer == "yes" {
+	if c.Confirm("\nRestore the snapshot? Revoke unwanted tokens afterwards with `tunemesh token revoke ID`.") {
 		return nil
 	}
 	fmt.Fprintln(c.Err)
@@ -206,24 +198,20 @@ func badSnapshot(path string, err error) error {
 }
 
 func showSnapshot(c *app.Call, s snapshot.Summary, done string) error {
-	if c.JSON {
-		return c.PrintJSON(s)
-	}
-	fmt.Fprintf(c.Out, "Raft index %d, term %d, taken %s by server %s (%s), %s unpacked\nstate SHA-256 %s\n\n",
-		s.Index, s.Term, s.TakenAt.In(c.Location()).Format(time.DateTime), s.Server, s.Program, human.Bytes(s.Bytes), s.SHA256)
-	t := table.Table{Columns: []table.Column{{Title: "TABLE"}, {Title: "ROWS", Right: true}}}
-	for _, name := range slices.Sorted(maps.Keys(s.Rows)) {
-		t.Row(name, fmt.Sprint(s.Rows[name]))
-	}
-	if err := c.Table(&t); err != nil {
-		return err
-	}
-	fmt.Fprintln(c.Out, "\nNot included")
-	for _, what := range s.NotIncluded {
-		fmt.Fprintln(c.Out, "  "+what)
-	}
-	if done != "" {
-		fmt.Fprintln(c.Out, "\n"+done)
-	}
-	return nil
+	return c.Result(s, nil, func() {
+		c.Printf("Raft index %d, term %d, taken %s by server %s (%s), %s unpacked\nstate SHA-256 %s\n\n",
+			s.Index, s.Term, s.TakenAt.In(c.Location()).Format(time.DateTime), s.Server, s.Program, human.Bytes(s.Bytes), s.SHA256)
+		t := table.Table{Columns: []table.Column{{Title: "TABLE"}, {Title: "ROWS", Right: true}}}
+		for _, name := range slices.Sorted(maps.Keys(s.Rows)) {
+			t.Row(name, fmt.Sprint(s.Rows[name]))
+		}
+		c.Table(&t)
+		c.Println("\nNot included")
+		for _, what := range s.NotIncluded {
+			c.Println("  " + what)
+		}
+		if done != "" {
+			c.Println("\n" + done)
+		}
+	})
 }

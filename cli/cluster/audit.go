@@ -50,7 +50,6 @@ With --json: array of api.AuditEntry.`,
 		Example: `  tunemesh audit list --since 24h
   tunemesh audit list --actor anna --action delete-job
   tunemesh audit list --object job_01JDCK3V5W8M2N4P6Q7R8S9T0V`,
-		Args: app.NoArgs,
 		RunE: a.Online(func(c *app.Call) (err error) {
 			if q.Since, err = moment(since, c.Now()); err != nil {
 				return err
@@ -63,13 +62,7 @@ With --json: array of api.AuditEntry.`,
 				}
 				return !more
 			})
-			if err != nil {
-				return err
-			}
-			if c.JSON {
-				return app.PrintList(c, list)
-			}
-			return printAudit(c, list, more)
+			return c.Result(list, err, func() { printAudit(c, list, more) })
 		}),
 	}
 	f := c.Flags()
@@ -97,10 +90,10 @@ func moment(text string, now time.Time) (time.Time, error) {
 	return time.Time{}, app.Invalid("use a duration such as 24h, a date such as 2026-12-01, or a time such as 2026-12-01T08:00:00Z", "--since: %q is not a time", text)
 }
 
-func printAudit(c *app.Call, list []api.AuditEntry, more bool) error {
+func printAudit(c *app.Call, list []api.AuditEntry, more bool) {
 	if len(list) == 0 {
-		fmt.Fprintln(c.Out, "No entries match.")
-		return nil
+		c.Println("No entries match.")
+		return
 	}
 	t := table.Table{Columns: []table.Column{{Title: "TIME"}, {Title: "WHO", Shrink: 8}, {Title: "ACTION", Shrink: 10}, {Title: "OBJECT", Shrink: 12}, {Title: "RESULT"}, {Title: "FROM", Shrink: 8}}}
 	for _, e := range list {
@@ -110,13 +103,10 @@ func printAudit(c *app.Call, list []api.AuditEntry, more bool) error {
 		}
 		t.Row(e.At.In(c.Location()).Format(time.DateTime), cmp.Or(e.Name, e.UserID, e.TokenID, "unknown"), e.Action, cmp.Or(e.Object, "-"), result, cmp.Or(e.Address, "-"))
 	}
-	if err := c.Table(&t); err != nil {
-		return err
-	}
+	c.Table(&t)
 	if more {
 		fmt.Fprintf(c.Err, "There are older entries. See more with --limit %d.\n", 10*len(list))
 	}
-	return nil
 }
 
 func auditExport(a *app.App) *cobra.Command {
@@ -128,7 +118,6 @@ JSON per line, also without --json. Keep exports outside the mesh. "tunemesh aud
 verify FILE" then shows whether the mesh still has the same entries.`,
 		Example: `  tunemesh audit export > audit.jsonl
   tunemesh audit export | jq -r 'select(.result != "done")'`,
-		Args: app.NoArgs,
 		RunE: a.Online(func(c *app.Call) error {
 			out := json.NewEncoder(c.Out)
 			var failed error
@@ -166,7 +155,6 @@ If something is wrong, the exit code is 1. With --json: {"intact", "entries",
 "newest": hash of the newest entry, "faults": array of strings}.`,
 		Example: `  tunemesh audit verify
   tunemesh audit verify audit.jsonl`,
-		Args: app.AtMost(1),
 		RunE: a.Online(func(c *app.Call) error {
 			var kept map[uint64]string
 			if len(c.Args) == 1 {
@@ -222,35 +210,26 @@ func verifyAudit(c *app.Call, kept map[uint64]string) error {
 		faults = append(faults, fmt.Sprintf("%s has %s that the log lacks", c.Args[0], entries(len(kept)-same)))
 	}
 	last := chain.Last()
-	if c.JSON {
-		err = c.PrintJSON(verified{len(faults) == 0, last.Seq, last.Hash, faults})
-	} else {
-		printVerified(c, last, faults)
-	}
+	err = c.Result(verified{len(faults) == 0, last.Seq, last.Hash, faults}, nil, func() { printVerified(c, last, faults) })
 	if err == nil && len(faults) > 0 {
 		return &app.Error{Code: app.ExitJobFailed, Silent: true}
 	}
 	return err
 }
 
-func entries(n int) string {
-	if n == 1 {
-		return "1 entry"
-	}
-	return human.Count(int64(n)) + " entries"
-}
+func entries(n int) string { return human.Count(n) + app.If(n == 1, " entry", " entries") }
 
 func printVerified(c *app.Call, last api.AuditEntry, faults []string) {
 	for _, fault := range faults {
-		fmt.Fprintln(c.Out, c.Screen.Style.Bad(app.UpperFirst(fault)+"."))
+		c.Println(c.Screen.Style.Bad(app.UpperFirst(fault) + "."))
 	}
 	switch {
 	case len(faults) >= maxFaults:
-		fmt.Fprintln(c.Out, "Stopped here: there may be more.")
+		c.Println("Stopped here: there may be more.")
 	case len(faults) > 0:
 	case last.Seq == 0:
-		fmt.Fprintln(c.Out, "The audit log is empty.")
+		c.Println("The audit log is empty.")
 	default:
-		fmt.Fprintf(c.Out, "The audit log is intact: %s.\nHash of the newest: %s\n", entries(int(last.Seq)), last.Hash)
+		c.Printf("The audit log is intact: %s.\nHash of the newest: %s\n", entries(int(last.Seq)), last.Hash)
 	}
 }

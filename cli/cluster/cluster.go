@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
 	"github.com/tunemesh/tunemesh/internal/human"
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 func Command(a *app.App) *cobra.Command {
@@ -42,25 +44,16 @@ func clusterPeers(a *app.App) *cobra.Command {
 		Long:  "List the servers and their state, as the leader sees them.\nWith --json: an array of api.Peer.",
 		Example: `  tunemesh cluster peers
   tunemesh cluster peers --json | jq -r '.[] | select(.leader) | .name'`,
-		Args: app.NoArgs,
 		RunE: a.Online(func(c *app.Call) error {
 			list, err := c.Mesh.Peers(c.Ctx)
 			return app.Listing[api.Peer]{
 				Columns: []table.Column{{Title: "NAME", Shrink: 8}, {Title: "ID"}, {Title: "ROLE"}, {Title: "VOTER"}, {Title: "REACHABLE"}, {Title: "LAG", Right: true}, {Title: "URL", Shrink: 16}, {Title: "VERSION", Shrink: 6}},
 				Row: func(p api.Peer) []string {
-					role, votes, reachable, lag := "follower", "yes", "yes", fmt.Sprint(p.Lag)
-					if p.Leader {
-						role = "leader"
-					}
-					switch {
-					case p.Replica:
+					role, votes := app.If(p.Leader, "leader", "follower"), app.If(p.Suffrage == api.Voter, "yes", "not yet")
+					if p.Replica {
 						role, votes = "replica", "never"
-					case p.Suffrage != api.Voter:
-						votes = "not yet"
 					}
-					if !p.Reachable {
-						reachable, lag = "no", "-"
-					}
+					reachable, lag := app.If(p.Reachable, "yes", "no"), app.If(p.Reachable, fmt.Sprint(p.Lag), "-")
 					return []string{p.Name, p.ID, role, votes, reachable, lag, p.URL, p.Version}
 				},
 			}.Print(c, list, err)
@@ -77,40 +70,27 @@ only a hint: a node that it cannot reach, for example behind NAT, works like any
 With --json: api.Gossip.`,
 		Example: `  tunemesh cluster gossip
   tunemesh cluster gossip --server https://10.0.0.7:7700 --json | jq -r '.members[].name'`,
-		Args: app.NoArgs,
 		RunE: a.Online(func(c *app.Call) error {
 			g, err := c.Mesh.Gossip(c.Ctx)
-			if err != nil {
-				return err
-			}
-			if c.JSON {
-				return c.PrintJSON(g)
-			}
-			t := table.Table{Columns: []table.Column{{Title: "NAME", Shrink: 8}, {Title: "ID"}, {Title: "ROLE"}, {Title: "GOSSIP"}, {Title: "GPUS"}}}
-			for _, k := range g.Members {
-				gpus := "-"
-				if k.GPUs != nil {
-					gpus = fmt.Sprint(*k.GPUs)
+			return c.Result(g, err, func() {
+				t := table.Table{Columns: []table.Column{{Title: "NAME", Shrink: 8}, {Title: "ID"}, {Title: "ROLE"}, {Title: "GOSSIP"}, {Title: "GPUS"}}}
+				for _, k := range g.Members {
+					gpus := "-"
+					if k.GPUs != nil {
+						gpus = fmt.Sprint(*k.GPUs)
+					}
+					t.Row(k.Name, k.ID, k.Role, k.Address, gpus)
 				}
-				t.Row(k.Name, k.ID, k.Role, k.Address, gpus)
-			}
-			if err := c.Table(&t); err != nil {
-				return err
-			}
-			fmt.Fprintf(c.Err, "As seen by %s.\n", format.Clean(g.Name))
-			return nil
+				c.Table(&t)
+				fmt.Fprintf(c.Err, "As seen by %s.\n", format.Clean(g.Name))
+			})
 		}),
 	}
 }
 
-func peerIDs(ctx context.Context, m *client.Client, _ []string) ([]string, error) {
-	list, err := m.Peers(ctx)
-	var out []string
-	for _, p := range list {
-		out = append(out, p.Name+"\t"+p.ID, p.ID+"\t"+format.Clean(p.Name))
-	}
-	return out, err
-}
+var servers = app.KindOf("server", nil, (*client.Client).Peers, func(_ *app.Call, p api.Peer) app.Named {
+	return app.Named{ID: cmp.Or(p.Name, p.ID), Label: p.ID}
+})
 
 func clusterRemove(a *app.App) *cobra.Command {
 	var force bool
@@ -125,18 +105,10 @@ The command fails if the remaining reachable servers do not form a quorum.
 With --json: the remaining servers, an array of api.Peer.`,
 		Example: `  tunemesh cluster remove s3
   tunemesh cluster remove s-5f0c2b9a7e31 --force`,
-		Args:              app.ExactArgs("SERVER"),
-		ValidArgsFunction: a.Complete(peerIDs),
+		ValidArgsFunction: a.Complete(servers),
 		RunE: a.Online(func(c *app.Call) error {
 			list, err := c.Mesh.RemovePeer(c.Ctx, c.Args[0], force)
-			if err != nil {
-				return err
-			}
-			if c.JSON {
-				return app.PrintList(c, list)
-			}
-			fmt.Fprintf(c.Out, "Removed %s. The cluster has %s left.\n", app.Clip(c.Args[0]), human.Plural(len(list), "server"))
-			return nil
+			return c.Say(list, err, "Removed %s. The cluster has %s left.", app.Clip(c.Args[0]), human.Plural(len(list), "server"))
 		}),
 	}
 	c.Flags().BoolVar(&force, "force", false, "remove the server even if the remaining ones do not form a quorum")
@@ -152,13 +124,9 @@ for a moment; nothing is lost.
 With --json: the servers afterwards, an array of api.Peer.`,
 		Example: `  tunemesh cluster transfer-leader
   tunemesh cluster transfer-leader s2`,
-		Args:              app.AtMost(1),
-		ValidArgsFunction: a.Complete(peerIDs),
+		ValidArgsFunction: a.Complete(servers),
 		RunE: a.Online(func(c *app.Call) error {
-			to := ""
-			if len(c.Args) == 1 {
-				to = c.Args[0]
-			}
+			to := c.Arg(0)
 			before, err := c.Mesh.Peers(c.Ctx)
 			if err != nil {
 				return err
@@ -167,18 +135,13 @@ With --json: the servers afterwards, an array of api.Peer.`,
 				return err
 			}
 			list, err := newLeader(c, leaderOf(before), to)
-			if err != nil {
-				return err
-			}
-			if c.JSON {
-				return app.PrintList(c, list)
-			}
-			for _, p := range list {
-				if p.Leader {
-					fmt.Fprintf(c.Out, "%s (%s) is the leader.\n", format.Clean(p.Name), p.ID)
+			return c.Result(list, err, func() {
+				for _, p := range list {
+					if p.Leader {
+						c.Printf("%s (%s) is the leader.\n", format.Clean(p.Name), p.ID)
+					}
 				}
-			}
-			return nil
+			})
 		}),
 	}
 }
@@ -203,13 +166,8 @@ func newLeader(c *app.Call, before, to string) ([]api.Peer, error) {
 				return list, nil
 			}
 		}
-		select {
-		case <-ctx.Done():
-			if c.Ctx.Err() != nil {
-				return nil, c.Ctx.Err()
-			}
-			return nil, errors.Join(errors.New("no new leader after 15 s: see `tunemesh cluster peers`"), err)
-		case <-time.After(200 * time.Millisecond):
+		if wait.Sleep(ctx, 200*time.Millisecond) != nil {
+			return nil, cmp.Or(c.Ctx.Err(), errors.Join(errors.New("no new leader after 15 s: see `tunemesh cluster peers`"), err))
 		}
 	}
 }
@@ -222,21 +180,12 @@ func clusterLeave(a *app.App) *cobra.Command {
 The server sets its cluster data aside; to join again it needs a token or the cluster secret.
 With --json: {"left": true}.`,
 		Example: `  tunemesh cluster leave --server https://10.0.0.7:7700`,
-		Args:    app.NoArgs,
 		RunE: a.Online(func(c *app.Call) error {
-			if target, err := c.Target(); err != nil {
-				return err
-			} else if len(target.Servers()) > 1 {
+			if len(c.Login.Servers()) > 1 {
 				return app.Invalid("name the one that should leave: --server https://HOST:7700", "you are logged in to several servers")
 			}
-			if err := c.Mesh.LeaveCluster(c.Ctx); err != nil {
-				return err
-			}
-			if c.JSON {
-				return c.PrintJSON(map[string]bool{"left": true})
-			}
-			fmt.Fprintln(c.Out, "The server has left the cluster and is shutting down.")
-			return nil
+			err := c.Mesh.LeaveCluster(c.Ctx)
+			return c.Say(map[string]bool{"left": true}, err, "The server has left the cluster and is shutting down.")
 		}),
 	}
 }

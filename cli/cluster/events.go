@@ -28,7 +28,6 @@ With --json: an api.Change per line, first the current state of everything. Each
 a cursor; pass it to --after to get what changed since.`,
 		Example: `  tunemesh events
   tunemesh events --topics jobs,metrics --json | jq -c 'select(.topic == "metrics")'`,
-		Args: app.NoArgs,
 		RunE: a.Online(func(c *app.Call) error {
 			for _, t := range topics {
 				if !slices.Contains(api.Topics, api.Topic(t)) {

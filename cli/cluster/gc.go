@@ -34,7 +34,6 @@ With --json: api.Garbage.`,
 		Example: `  tunemesh gc --dry-run
   tunemesh gc
   tunemesh gc --local`,
-		Args: app.NoArgs,
 		RunE: a.Offline(func(c *app.Call) error {
 			if !local {
 				if err := c.Dial(); err != nil {
@@ -60,16 +59,7 @@ With --json: api.Garbage.`,
 				g.Files += item.Files
 				g.Bytes += item.Bytes
 			}
-			if c.JSON {
-				return c.PrintJSON(g)
-			}
-			again := ""
-			if dry && local {
-				again = "tunemesh gc --local"
-			} else if dry {
-				again = "tunemesh gc"
-			}
-			return printGarbage(c, g, again)
+			return c.Result(g, nil, func() { printGarbage(c, g, app.If(dry, "tunemesh gc"+app.If(local, " --local", ""), "")) })
 		}),
 	}
 	c.Flags().BoolVar(&dry, "dry-run", false, "only list what would be removed")
@@ -79,27 +69,24 @@ With --json: api.Garbage.`,
 }
 
 // printGarbage prints what was removed, or what the command again would remove.
-func printGarbage(c *app.Call, g api.Garbage, again string) error {
+func printGarbage(c *app.Call, g api.Garbage, again string) {
 	if g.UnknownFiles > 0 {
-		defer fmt.Fprintf(c.Err, "%s of unknown jobs stay (%s): they may belong to another mesh, or to a backup.\n", human.Plural(int(g.UnknownFiles), "file"), human.Bytes(g.UnknownBytes))
+		defer fmt.Fprintf(c.Err, "%s of unknown jobs stay (%s): they may belong to another mesh, or to a backup.\n", human.Plural(g.UnknownFiles, "file"), human.Bytes(g.UnknownBytes))
 	}
 	if len(g.Items) == 0 {
-		fmt.Fprintln(c.Out, "Nothing to remove.")
-		return nil
+		c.Println("Nothing to remove.")
+		return
 	}
 	t := table.Table{Columns: []table.Column{{Title: "WHAT"}, {Title: "ID"}, {Title: "WHY", Shrink: 16}, {Title: "FILES", Right: true}, {Title: "SIZE", Right: true}}}
 	for _, i := range g.Items {
 		t.Row(i.Kind, i.ID, i.Reason, human.Count(i.Files), human.Bytes(i.Bytes))
 	}
-	if err := c.Table(&t); err != nil {
-		return err
-	}
+	c.Table(&t)
 	if again != "" {
 		fmt.Fprintf(c.Err, "Free %s: %s\n", human.Bytes(g.Bytes), again)
-		return nil
+		return
 	}
-	fmt.Fprintf(c.Out, "Removed %s, %s freed.\n", human.Plural(int(g.Files), "file"), human.Bytes(g.Bytes))
-	return nil
+	c.Printf("Removed %s, %s freed.\n", human.Plural(g.Files, "file"), human.Bytes(g.Bytes))
 }
 
 func StorageCommand(a *app.App) *cobra.Command {
@@ -110,23 +97,18 @@ func StorageCommand(a *app.App) *cobra.Command {
 space, see "tunemesh gc --dry-run".
 With --json: an array of api.StorageUse.`,
 		Example: `  tunemesh storage`,
-		Args:    app.NoArgs,
 		RunE: a.Online(func(c *app.Call) error {
 			list, err := c.Mesh.Storage(c.Ctx)
-			if err != nil {
-				return err
-			}
-			if c.JSON {
-				return app.PrintList(c, list)
-			}
-			t := table.Table{Columns: []table.Column{{Title: "KIND"}, {Title: "FILES", Right: true}, {Title: "SIZE", Right: true}}}
-			total := api.StorageUse{Kind: "total"}
-			for _, u := range list {
-				t.Row(strings.ReplaceAll(u.Kind, "_", " "), human.Count(u.Files), human.Bytes(u.Bytes))
-				total.Files, total.Bytes = total.Files+u.Files, total.Bytes+u.Bytes
-			}
-			t.Row(total.Kind, human.Count(total.Files), human.Bytes(total.Bytes))
-			return c.Table(&t)
+			return c.Result(list, err, func() {
+				t := table.Table{Columns: []table.Column{{Title: "KIND"}, {Title: "FILES", Right: true}, {Title: "SIZE", Right: true}}}
+				total := api.StorageUse{Kind: "total"}
+				for _, u := range list {
+					t.Row(strings.ReplaceAll(u.Kind, "_", " "), human.Count(u.Files), human.Bytes(u.Bytes))
+					total.Files, total.Bytes = total.Files+u.Files, total.Bytes+u.Bytes
+				}
+				t.Row(total.Kind, human.Count(total.Files), human.Bytes(total.Bytes))
+				c.Table(&t)
+			})
 		}),
 	}
 }

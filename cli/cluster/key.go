@@ -8,13 +8,14 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/app"
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 // keyPoll is how often the progress of a key rotation is checked.
 const keyPoll = time.Second
 
 func clusterRotateGossipKey(a *app.App) *cobra.Command {
-	var wait bool
+	var waits bool
 	c := &cobra.Command{
 		Use:   "rotate-gossip-key",
 		Short: "Rotate the key that encrypts gossip",
@@ -25,43 +26,29 @@ the first one, which is derived from the cluster secret.
 With --json: api.GossipKeyStatus.`,
 		Example: `  tunemesh cluster rotate-gossip-key
   tunemesh cluster rotate-gossip-key --wait`,
-		Args: app.NoArgs,
 		RunE: a.Online(func(c *app.Call) error {
 			s, err := c.Mesh.RotateGossipKey(c.Ctx)
-			if err != nil {
-				return err
+			if err == nil && waits {
+				s, err = awaitKey(c, s)
 			}
-			if wait {
-				if s, err = awaitKey(c, s); err != nil {
-					return err
-				}
-			}
-			if c.JSON {
-				return c.PrintJSON(s)
-			}
-			fmt.Fprintln(c.Out, keyText(s))
-			return nil
+			return c.Say(s, err, "%s", keyText(s))
 		}),
 	}
-	c.Flags().BoolVar(&wait, "wait", false, "wait until all members have forgotten the old key")
+	c.Flags().BoolVar(&waits, "wait", false, "wait until all members have forgotten the old key")
 	return c
 }
 
 // awaitKey waits until the key rotation is finished. It tolerates a mesh that does not
 // answer for a while, as during an election.
 func awaitKey(c *app.Call, s api.GossipKeyStatus) (api.GossipKeyStatus, error) {
-	tick := time.NewTicker(keyPoll)
-	defer tick.Stop()
 	said := ""
 	for !s.AtRest() {
 		if text := keyText(s); text != said {
 			fmt.Fprintln(c.Err, text)
 			said = text
 		}
-		select {
-		case <-c.Ctx.Done():
+		if wait.Sleep(c.Ctx, keyPoll) != nil {
 			return s, &app.Error{Code: app.ExitInterrupted, Title: "interrupted; the key rotation continues", Cause: c.Ctx.Err()}
-		case <-tick.C:
 		}
 		next, err := c.Mesh.GossipKey(c.Ctx)
 		switch {

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -31,17 +30,9 @@ there. Somebody without a matching rule needs an invitation. With --json:
 api.Provider.`,
 		Example: `  tunemesh cluster openid --issuer https://login.example.org --client-id mesh --rule ops=admin
   tunemesh cluster openid --remove`,
-		Args: app.NoArgs,
 		RunE: a.Online(func(c *app.Call) error {
 			if remove {
-				if err := c.Mesh.RemoveProvider(c.Ctx); err != nil {
-					return err
-				}
-				if c.JSON {
-					return c.PrintJSON(api.Provider{})
-				}
-				fmt.Fprintln(c.Out, "Removed the OpenID provider.")
-				return nil
+				return c.Say(api.Provider{}, c.Mesh.RemoveProvider(c.Ctx), "Removed the OpenID provider.")
 			}
 			have, err := c.Mesh.Provider(c.Ctx)
 			if err != nil && !client.IsNotFound(err) {
@@ -53,19 +44,11 @@ api.Provider.`,
 				return err
 			}
 			if changed {
-				if have, err = c.Mesh.SetProvider(c.Ctx, have); err != nil {
-					return err
-				}
+				have, err = c.Mesh.SetProvider(c.Ctx, have)
+			} else if missing {
+				return c.Say(have, nil, "People sign in with passwords only. To add an OpenID provider, see: tunemesh cluster openid --help")
 			}
-			switch {
-			case c.JSON:
-				return c.PrintJSON(have)
-			case missing && !changed:
-				fmt.Fprintln(c.Out, "People sign in with passwords only. To add an OpenID provider, see: tunemesh cluster openid --help")
-				return nil
-			}
-			printProvider(c, have)
-			return nil
+			return c.Result(have, err, func() { printProvider(c, have) })
 		}),
 	}
 	f := c.Flags()
@@ -115,24 +98,15 @@ func changeProvider(c *app.Call, have *api.Provider, p api.Provider, rules []str
 }
 
 func printProvider(c *app.Call, p api.Provider) {
-	f := app.Facts{C: c}
+	f := c.Facts()
 	f.Add("Name", p.Name)
 	f.Add("Issuer", p.Issuer)
 	f.Add("Client ID", p.ClientID)
 	f.Add("Scopes", strings.Join(append([]string{"openid", "profile", "email"}, p.Scopes...), ", "))
 	for _, r := range p.Rules {
-		who := "members of " + r.Group
-		if r.Group == api.EveryGroup {
-			who = "everybody"
-		}
-		if r.Admin {
-			f.Add("Rule", who+": admin of the mesh")
-		} else {
-			f.Add("Rule", who+": "+string(r.Role)+" of the workspace "+r.Workspace)
-		}
+		who := app.If(r.Group == api.EveryGroup, "everybody", "members of "+r.Group)
+		f.Add("Rule", who+": "+app.If(r.Admin, "admin of the mesh", string(r.Role)+" of the workspace "+r.Workspace))
 	}
-	if len(p.Rules) == 0 {
-		f.Add("Rules", "none: people need an invitation")
-	}
+	f.AddIf(len(p.Rules) == 0, "Rules", "none: people need an invitation")
 	f.Print()
 }

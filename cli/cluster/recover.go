@@ -38,7 +38,6 @@ With --json: the findings.`,
 		Example: `  sudo systemctl stop tunemesh-controlplane
   tunemesh cluster recover --data-dir /var/lib/tunemesh/controlplane
   tunemesh cluster recover --data-dir /var/lib/tunemesh/controlplane --yes`,
-		Args: app.NoArgs,
 		RunE: a.Offline(func(c *app.Call) error {
 			r, err := a.Recover(c.Ctx, dir, yes)
 			if err != nil {
@@ -56,29 +55,21 @@ With --json: the findings.`,
 }
 
 func printRecovery(c *app.Call, r app.Recovery) error {
-	if c.JSON {
-		return c.PrintJSON(r)
-	}
-	f := app.Facts{C: c}
-	f.Add("Server", r.Server.Name+" ("+r.Server.ID+")")
-	f.Add("Last entry", fmt.Sprintf("term %d, index %d", r.LastTerm, r.LastIndex))
-	f.Add("Contents", fmt.Sprintf("%s, %s, %s", human.Plural(r.OpenJobs, "unfinished job"), human.Plural(r.Attempts, "running attempt"), human.Plural(r.Datasets, "dataset")))
-	f.Print()
-	fmt.Fprintln(c.Out, "\nUnreachable servers")
-	t := table.Table{Columns: []table.Column{{Title: "NAME", Shrink: 8}, {Title: "ID"}, {Title: "VOTER"}, {Title: "URL", Shrink: 16}}}
-	for _, o := range r.Others {
-		votes := "yes"
-		if !o.Voter {
-			votes = "not yet"
+	return c.Result(r, nil, func() {
+		f := c.Facts()
+		f.Add("Server", r.Server.Name+" ("+r.Server.ID+")")
+		f.Add("Last entry", fmt.Sprintf("term %d, index %d", r.LastTerm, r.LastIndex))
+		f.Add("Contents", fmt.Sprintf("%s, %s, %s", human.Plural(r.OpenJobs, "unfinished job"), human.Plural(r.Attempts, "running attempt"), human.Plural(r.Datasets, "dataset")))
+		f.Print()
+		c.Println("\nUnreachable servers")
+		t := table.Table{Columns: []table.Column{{Title: "NAME", Shrink: 8}, {Title: "ID"}, {Title: "VOTER"}, {Title: "URL", Shrink: 16}}}
+		for _, o := range r.Others {
+			t.Row(o.Name, o.ID, app.If(o.Voter, "yes", "not yet"), o.URL)
 		}
-		t.Row(o.Name, o.ID, votes, o.URL)
-	}
-	if err := c.Table(&t); err != nil {
-		return err
-	}
-	fmt.Fprintf(c.Out, "\n%s\n\n", recoverRisk)
-	if r.Done {
-		fmt.Fprintf(c.Out, "Done: %s is now the only voter, and the cluster continues from index %d. The old Raft folder is\nsaved in %s. Start the server as before, then add new servers.\n", format.Clean(r.Server.Name), r.Index, r.Backup)
-	}
-	return nil
+		c.Table(&t)
+		c.Printf("\n%s\n\n", recoverRisk)
+		if r.Done {
+			c.Printf("Done: %s is now the only voter, and the cluster continues from index %d. The old Raft folder is\nsaved in %s. Start the server as before, then add new servers.\n", format.Clean(r.Server.Name), r.Index, r.Backup)
+		}
+	})
 }

@@ -52,7 +52,6 @@ api.ClusterSettings, with api.Stores as "stores".`,
   tunemesh cluster settings --redact-personal-data
   tunemesh cluster settings --rate-limits requests=300,jobs=20
   tunemesh cluster settings --s3-endpoint minio.lab:9000`,
-		Args: app.NoArgs,
 		RunE: a.Online(func(c *app.Call) error {
 			var s settings
 			var err error
@@ -62,18 +61,10 @@ api.ClusterSettings, with api.Stores as "stores".`,
 			}
 			s.ClusterSettings, err = c.Mesh.ClusterSettings(c.Ctx)
 			before := s.ClusterSettings
-			if changed("require-approval") {
-				s.RequireApproval = approval
-			}
-			if changed("redact-personal-data") {
-				s.RedactPII = redact
-			}
-			if changed("keep-days") {
-				s.Retention.Days = keep.Days
-			}
-			if changed("keep-jobs") {
-				s.Retention.Jobs = keep.Jobs
-			}
+			app.Override(c, "require-approval", &s.RequireApproval, approval)
+			app.Override(c, "redact-personal-data", &s.RedactPII, redact)
+			app.Override(c, "keep-days", &s.Retention.Days, keep.Days)
+			app.Override(c, "keep-jobs", &s.Retention.Jobs, keep.Jobs)
 			if changed("rate-limits") && err == nil {
 				s.RateLimits, err = rateLimits(limits)
 			}
@@ -86,11 +77,7 @@ api.ClusterSettings, with api.Stores as "stores".`,
 			if changed("redact-personal-data") && s.RedactPII != redact {
 				return app.Invalid("upgrade the servers first", "the servers are too old for --redact-personal-data")
 			}
-			if c.JSON {
-				return c.PrintJSON(s)
-			}
-			printSettings(c, s)
-			return nil
+			return c.Result(s, nil, func() { printSettings(c, s) })
 		}),
 	}
 	f := c.Flags()
@@ -109,7 +96,7 @@ api.ClusterSettings, with api.Stores as "stores".`,
 // changeStores changes the stores if a flag asks for it, and returns the current ones.
 func changeStores(c *app.Call, objects api.ObjectStore, redis string) (api.Stores, error) {
 	changed := c.Cmd.Flags().Changed
-	var change api.StoresChange
+	change := api.StoresChange{RedisURL: app.Given(c, "redis-url", redis)}
 	switch {
 	case changed("s3-endpoint"):
 		objects.AccessKey, objects.SecretKey = c.Getenv("TUNEMESH_S3_ACCESS_KEY"), c.Getenv("TUNEMESH_S3_SECRET_KEY")
@@ -120,9 +107,6 @@ func changeStores(c *app.Call, objects api.ObjectStore, redis string) (api.Store
 	case changed("s3-public-endpoint") || changed("s3-tls"):
 		return api.Stores{}, app.Invalid("add --s3-endpoint HOST:PORT", "--s3-public-endpoint and --s3-tls need --s3-endpoint")
 	}
-	if changed("redis-url") {
-		change.RedisURL = &redis
-	}
 	if change == (api.StoresChange{}) {
 		return c.Mesh.Stores(c.Ctx)
 	}
@@ -130,19 +114,13 @@ func changeStores(c *app.Call, objects api.ObjectStore, redis string) (api.Store
 }
 
 func printSettings(c *app.Call, s settings) {
-	approval := "no: new nodes run attempts at once"
-	if s.RequireApproval {
-		approval = "yes: new nodes wait for `tunemesh node approve`"
-	}
-	personal := "each job decides with preprocessing.pii; by default it is reported and kept"
-	if s.RedactPII {
-		personal = "redacted in every new job"
-	}
+	approval := app.If(s.RequireApproval, "yes: new nodes wait for `tunemesh node approve`", "no: new nodes run attempts at once")
+	personal := app.If(s.RedactPII, "redacted in every new job", "each job decides with preprocessing.pii; by default it is reported and kept")
 	objects := s.Stores.S3.Endpoint
 	if s.Stores.Embedded != "" {
 		objects = "embedded in server " + s.Stores.Embedded + ": no other server can join"
 	}
-	f := app.Facts{C: c}
+	f := c.Facts()
 	f.Add("Require approval", approval)
 	f.Add("Personal data", personal)
 	f.Add("Keep jobs", describeRetention(s.Retention))

@@ -27,49 +27,39 @@ while others are down.
 With --json: api.Status.`,
 		Example: `  tunemesh status
   tunemesh status --json | jq -r '.attention[].problem'`,
-		Args: app.NoArgs,
 		RunE: a.Online(func(c *app.Call) error {
 			s, err := c.Mesh.Status(c.Ctx)
-			if err != nil {
-				return err
-			}
-			if c.JSON {
-				return c.PrintJSON(s)
-			}
-			return printStatus(c, s)
+			return c.Result(s, err, func() { printStatus(c, s) })
 		}),
 	}
 }
 
-func printStatus(c *app.Call, s api.Status) error {
-	if err := printServers(c, s); err != nil {
-		return err
-	}
-	fmt.Fprintln(c.Out)
-	f := app.Facts{C: c}
+func printStatus(c *app.Call, s api.Status) {
+	printServers(c, s)
+	c.Println()
+	f := c.Facts()
 	f.Add("Nodes", nodesLine(s.Nodes))
 	f.Add("Queue", queueLine(s.Queue, c.Now()))
 	f.Add("Object store", storeLine(s))
 	f.Add("Event log", eventLogLine(s))
 	f.Add("Backups", backupLine(c, s.Backups))
 	f.Print()
-	fmt.Fprintln(c.Out)
+	c.Println()
 	if len(s.Attention) == 0 {
-		fmt.Fprintln(c.Out, c.Screen.Style.Good("Nothing needs attention."))
-		return nil
+		c.Println(c.Screen.Style.Good("Nothing needs attention."))
+		return
 	}
-	fmt.Fprintln(c.Out, c.Screen.Style.Bold("Needs attention"))
+	c.Println(c.Screen.Style.Bold("Needs attention"))
 	for _, a := range s.Attention {
-		fmt.Fprintln(c.Out, format.Indent("- ", app.UpperFirst(format.Clean(a.Problem))+".", c.Screen.Width))
-		fmt.Fprintln(c.Out, format.Indent("  To do: ", format.Clean(a.Do), c.Screen.Width))
+		c.Println(format.Indent("- ", app.UpperFirst(format.Clean(a.Problem))+".", c.Screen.Width))
+		c.Paragraph("  To do: ", a.Do)
 		if a.Page != "" {
-			fmt.Fprintln(c.Out, c.Screen.Style.Faint("  See "+format.Clean(a.Page)))
+			c.Println(c.Screen.Style.Faint("  See " + format.Clean(a.Page)))
 		}
 	}
-	return nil
 }
 
-func printServers(c *app.Call, s api.Status) error {
+func printServers(c *app.Call, s api.Status) {
 	t := table.Table{Columns: []table.Column{{Title: "SERVER", Shrink: 8}, {Title: "ROLE"}, {Title: "VERSION", Shrink: 6}, {Title: "DISK FREE", Right: true}, {Title: "CERTIFICATE"}, {Title: "URL", Shrink: 16}}}
 	for _, server := range s.Servers {
 		role, free, until := "follower", "-", "-"
@@ -93,7 +83,7 @@ func printServers(c *app.Call, s api.Status) error {
 		}
 		t.Row(server.Name, role, cmp.Or(server.Version, "-"), free, until, server.URL)
 	}
-	return c.Table(&t)
+	c.Table(&t)
 }
 
 // nodesLine counts the nodes by status, because a mesh can have hundreds.
@@ -101,18 +91,16 @@ func nodesLine(nodes []api.NodeSummary) string {
 	if len(nodes) == 0 {
 		return "none yet; add one with `tunemesh token create --role node`"
 	}
-	count, running, versions := map[string]int{}, 0, map[string]int{}
+	count, versions := map[string]int{}, map[string]int{}
 	for _, n := range nodes {
 		count[app.NodeStatus(api.Node{Status: n.Status, Drain: n.Drain, Approval: n.Approval})]++
-		running += n.Running
 		versions[cmp.Or(n.Version, "unknown")]++
 	}
 	var parts []string
 	for _, state := range slices.Sorted(maps.Keys(count)) {
 		parts = append(parts, fmt.Sprintf("%d %s", count[state], state))
 	}
-	line := strings.Join(parts, ", ") + "; version " + strings.Join(slices.Sorted(maps.Keys(versions)), ", ")
-	return line
+	return strings.Join(parts, ", ") + "; version " + strings.Join(slices.Sorted(maps.Keys(versions)), ", ")
 }
 
 func queueLine(q api.QueueStatus, now time.Time) string {

@@ -39,7 +39,6 @@ With --json: {"client": api.Version, "server": api.Version or absent, "servers":
 or "error"}]}.`,
 		Example: `  tunemesh version
   tunemesh version --client --json`,
-		Args: app.NoArgs,
 		RunE: a.Offline(func(c *app.Call) error {
 			v := versions{Client: c.Version}
 			remark := ""
@@ -51,24 +50,22 @@ or "error"}]}.`,
 					v.Server = s.Version
 				}
 			}
-			if c.JSON {
-				return c.PrintJSON(v)
-			}
-			f := app.Facts{C: c}
-			f.Add("Client", versionText(v.Client))
-			f.Add("Server", remark)
-			for _, s := range v.Servers {
-				text := s.Error
-				if s.Version != nil {
-					text = versionText(*s.Version)
+			return c.Result(v, nil, func() {
+				f := c.Facts()
+				f.Add("Client", versionText(v.Client))
+				f.Add("Server", remark)
+				for _, s := range v.Servers {
+					text := s.Error
+					if s.Version != nil {
+						text = versionText(*s.Version)
+					}
+					if len(v.Servers) > 1 && !strings.Contains(text, s.URL) {
+						text = s.URL + ": " + text
+					}
+					f.Add("Server", text)
 				}
-				if len(v.Servers) > 1 && !strings.Contains(text, s.URL) {
-					text = s.URL + ": " + text
-				}
-				f.Add("Server", text)
-			}
-			f.Print()
-			return nil
+				f.Print()
+			})
 		}),
 	}
 	c.Flags().BoolVar(&clientOnly, "client", false, "show only the version of this program")

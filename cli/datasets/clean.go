@@ -15,7 +15,6 @@ import (
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/disk"
-	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/internal/assistant"
 	"github.com/tunemesh/tunemesh/internal/human"
 )
@@ -35,8 +34,7 @@ file itself is not changed. Without a terminal, --accept names the rows. --accep
 all accepts everything. With --json: an array of proposals. Nothing is written.`,
 		Example: `  tunemesh dataset clean tickets.csv --suggest
   tunemesh dataset clean tickets.csv --suggest --accept 12,80,81 -o better.csv`,
-		Args:              app.ExactArgs("FILE"),
-		ValidArgsFunction: a.Complete(app.DatasetIDs),
+		ValidArgsFunction: a.Complete(app.Datasets),
 		RunE: a.Offline(func(c *app.Call) error {
 			if !suggest {
 				return app.Usage(c.Cmd, "missing --suggest: the command proposes changes and makes none by itself")
@@ -52,28 +50,19 @@ all accepts everything. With --json: an array of proposals. Nothing is written.`
 }
 
 func runClean(c *app.Call, accept, output string) error {
-	dir, err := os.MkdirTemp("", "tunemesh-clean-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
-	name, data, output, err := original(c, dir, output, "-clean", !c.JSON)
+	name, data, output, err := original(c, output, "-clean", !c.JSON)
 	if err != nil {
 		return err
 	}
 	p, list, err := assistant.Clean(c.Ctx, name, data, contract.Config{})
-	var refused *contract.Error
-	if errors.As(err, &refused) {
-		return app.Invalid(refused.Hint, "%s: %s", name, refused.Message)
-	}
 	if err != nil {
-		return err
+		return dataFault(name, err)
 	}
 	if c.JSON {
-		return app.PrintList(c, list)
+		return c.PrintJSON(list)
 	}
 	if len(list) == 0 {
-		fmt.Fprintln(c.Out, "No row stands out: there is nothing to clean.")
+		c.Println("No row stands out: there is nothing to clean.")
 		return nil
 	}
 	var accepted []assistant.Proposal
@@ -90,37 +79,28 @@ func runClean(c *app.Call, accept, output string) error {
 		return nil
 	}
 	clean, err := assistant.Rewrite(p, name, data, accepted)
-	if errors.As(err, &refused) {
-		return app.Invalid(refused.Hint, "%s: %s", name, refused.Message)
-	}
 	if err != nil {
-		return err
+		return dataFault(name, err)
 	}
 	if err := writeCopy(output, clean); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.Out, "Wrote %s with %s.\n", output, human.Plural(len(accepted), "change"))
+	c.Printf("Wrote %s with %s.\n", output, human.Plural(len(accepted), "change"))
 	return nil
 }
 
 // original reads the data of a command that writes a changed copy, and returns the name of the copy. If
 // output is empty, that is the name of the data with a suffix. If the command writes the copy, it must not
 // exist yet.
-func original(c *app.Call, dir, output, suffix string, writes bool) (name string, data []byte, copied string, err error) {
-	r := app.PreviewRequest{File: c.Args[0]}
-	uploaded, err := previewSource(c, &r, "", dir)
-	if err == nil && uploaded {
-		if err = c.Dial(); err == nil {
-			err = previewDataset(c, &r, "", dir)
-		}
-	}
+func original(c *app.Call, output, suffix string, writes bool) (name string, data []byte, copied string, err error) {
+	r, err := locate(c, c.Args[0], "")
 	if err != nil {
 		return "", nil, "", err
 	}
 	if output == "" {
 		ext := filepath.Ext(r.Name)
 		output = strings.TrimSuffix(r.Name, ext) + suffix + ext
-		if !uploaded && c.Args[0] != "-" {
+		if c.Args[0] != "-" && disk.Exists(c.Args[0]) {
 			output = filepath.Join(filepath.Dir(c.Args[0]), output)
 		}
 	}
@@ -173,7 +153,7 @@ func chosen(c *app.Call, list []assistant.Proposal, accept string) ([]assistant.
 func askEach(c *app.Call, list []assistant.Proposal) (accepted []assistant.Proposal, err error) {
 	in := bufio.NewScanner(c.Cmd.InOrStdin())
 	all := map[string]bool{} // by rule: whether to accept the rest
-	fmt.Fprintf(c.Out, "%s. For each: y accept, n keep the row, a accept all of this kind, s skip this kind, q end.\n", human.Plural(len(list), "proposal"))
+	c.Printf("%s. For each: y accept, n keep the row, a accept all of this kind, s skip this kind, q end.\n", human.Plural(len(list), "proposal"))
 	for i, p := range list {
 		if take, decided := all[p.Rule]; decided {
 			if take {
@@ -181,20 +161,20 @@ func askEach(c *app.Call, list []assistant.Proposal) (accepted []assistant.Propo
 			}
 			continue
 		}
-		fmt.Fprintf(c.Out, "\n%s\n", c.Screen.Style.Bold(fmt.Sprintf("%d of %d: row %d", i+1, len(list), p.Row)))
-		fmt.Fprintln(c.Out, format.Indent("  ", format.Clean(p.Text), c.Screen.Width))
+		c.Heading(fmt.Sprintf("%d of %d: row %d", i+1, len(list), p.Row))
+		c.Paragraph("  ", p.Text)
 		if p.Label != "" {
-			fmt.Fprintln(c.Out, format.Indent("  label: ", format.Clean(p.Label), c.Screen.Width))
+			c.Paragraph("  label: ", p.Label)
 		}
-		fmt.Fprintln(c.Out, format.Indent("  ", format.Clean("The row "+p.Reason+"."), c.Screen.Width))
+		c.Paragraph("  ", "The row "+p.Reason+".")
 		question := "Remove it?"
 		if p.Better != "" {
 			question = fmt.Sprintf("Change the label to %q?", p.Better)
 		}
 		for asked := false; !asked; {
-			fmt.Fprintf(c.Out, "  %s [y/n/a/s/q] ", question)
+			c.Printf("  %s [y/n/a/s/q] ", question)
 			if !in.Scan() {
-				fmt.Fprintln(c.Out)
+				c.Println()
 				return accepted, in.Err()
 			}
 			asked = true
@@ -214,4 +194,12 @@ func askEach(c *app.Call, list []assistant.Proposal) (accepted []assistant.Propo
 		}
 	}
 	return accepted, nil
+}
+
+// dataFault makes a usage error of one that is about the data with this name.
+func dataFault(name string, err error) error {
+	if refused, ok := errors.AsType[*contract.Error](err); ok {
+		return app.Invalid(refused.Hint, "%s: %s", name, refused.Message)
+	}
+	return err
 }

@@ -2,7 +2,6 @@ package datasets
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -46,44 +45,27 @@ With --json: the dataset (api.Dataset).`,
 		Example: `  tunemesh dataset upload tickets.csv
   tunemesh dataset upload tickets.jsonl.gz
   id=$(tunemesh dataset upload tickets.csv --json | jq -r .id)`,
-		Args: app.ExactArgs("FILE"),
 		RunE: a.Offline(func(c *app.Call) error {
-			src, err := disk.Open(c.Args[0], name, c.Cmd.InOrStdin())
-			if err != nil {
-				return err
-			}
-			defer func() { src.Close() }()
-			if err := c.Dial(); err != nil {
-				return err
+			src, err := Open(c, c.Args[0], name)
+			if err == nil {
+				err = c.Dial()
 			}
 			usable := true
-			if c.Preview != nil {
-				dir, err := os.MkdirTemp("", "tunemesh-upload-")
-				if err != nil {
-					return err
-				}
-				defer os.RemoveAll(dir)
-				if err := src.Save(dir); err != nil {
-					return err
-				}
-				if usable, err = checkUpload(c, src); err != nil {
-					return err
-				}
+			if err == nil && c.Preview != nil {
+				usable, err = checkUpload(c, src)
 			}
-			d, err := Upload(c, src)
 			if err != nil {
 				return err
 			}
-			if c.JSON {
-				return c.PrintJSON(d)
-			}
-			fmt.Fprintf(c.Out, "%s  %s  %s\n", d.ID, human.Bytes(d.Size), format.Clean(d.Name))
-			if usable {
-				fmt.Fprintf(c.Err, "Next: tunemesh job submit --dataset %s --watch\n", d.ID)
-			} else {
-				fmt.Fprintf(c.Err, "The file was uploaded all the same. Delete it: tunemesh dataset delete %s\n", d.ID)
-			}
-			return nil
+			d, err := Upload(c, src)
+			return c.Result(d, err, func() {
+				c.Printf("%s  %s  %s\n", d.ID, human.Bytes(d.Size), format.Clean(d.Name))
+				if usable {
+					fmt.Fprintf(c.Err, "Next: tunemesh job submit --dataset %s --watch\n", d.ID)
+				} else {
+					fmt.Fprintf(c.Err, "The file was uploaded all the same. Delete it: tunemesh dataset delete %s\n", d.ID)
+				}
+			})
 		}),
 	}
 	c.Flags().StringVar(&name, "name", "", "`name` of the dataset, with an extension that matches the format (default: the file's name)")
@@ -97,14 +79,13 @@ func datasetList(a *app.App) *cobra.Command {
 		Long:  "List the datasets, newest first.\nWith --json: an array of api.Dataset.",
 		Example: `  tunemesh dataset list
   tunemesh dataset list --json | jq -r '.[].id'`,
-		Args: app.NoArgs,
 		RunE: a.Online(func(c *app.Call) error {
 			list, err := c.Mesh.Datasets(c.Ctx)
 			return app.Listing[api.Dataset]{
 				Empty:   "No datasets yet. Upload one: tunemesh dataset upload FILE",
 				Columns: []table.Column{{Title: "ID"}, {Title: "NAME", Shrink: 12}, {Title: "FORMAT"}, {Title: "SIZE", Right: true}, {Title: "BY", Shrink: 8}, {Title: "AGE", Right: true}},
 				Row: func(d api.Dataset) []string {
-					return []string{d.ID, d.Name, d.Format, human.Bytes(d.Size), d.Owner.Name, human.Age(d.CreatedAt, c.Now())}
+					return []string{d.ID, d.Name, d.Format, human.Bytes(d.Size), d.Owner.Name, c.Age(d.CreatedAt)}
 				},
 				Home: func(d api.Dataset) string { return d.Workspace },
 			}.Print(c, list, err)
@@ -118,29 +99,31 @@ func datasetShow(a *app.App) *cobra.Command {
 		Short:             "Show a dataset",
 		Long:              "Show a dataset.\nWith --json: api.Dataset.",
 		Example:           "  tunemesh dataset show ds_3f2a9c41d07b8e65",
-		Args:              app.ExactArgs("DATASET"),
-		ValidArgsFunction: a.Complete(app.DatasetIDs),
-		RunE: a.Online(app.Naming(func(c *app.Call) error {
+		ValidArgsFunction: a.Complete(app.Datasets),
+		RunE: a.Online(func(c *app.Call) error {
 			d, err := c.Mesh.Dataset(c.Ctx, c.Args[0])
-			if err != nil {
-				return err
-			}
-			if c.JSON {
-				return c.PrintJSON(d)
-			}
-			f := app.Facts{C: c}
-			f.Add("Dataset", d.ID)
-			f.Add("Name", d.Name)
-			f.Add("Workspace", d.Workspace)
-			f.Add("Format", d.Format)
-			f.Add("Size", fmt.Sprintf("%s (%s bytes)", human.Bytes(d.Size), human.Count(d.Size)))
-			f.Add("SHA-256", d.SHA256)
-			f.Add("Stored at", api.BucketDatasets+"/"+d.Key)
-			f.Add("Uploaded", c.When(d.CreatedAt)+app.By(d.Owner.Name))
-			f.Print()
-			return nil
-		}, app.Datasets)),
+			return c.Result(d, err, func() {
+				f := c.Facts()
+				f.Add("Dataset", d.ID)
+				f.Add("Name", d.Name)
+				f.Add("Workspace", d.Workspace)
+				f.Add("Format", d.Format)
+				f.Add("Size", fmt.Sprintf("%s (%s bytes)", human.Bytes(d.Size), human.Count(d.Size)))
+				f.Add("SHA-256", d.SHA256)
+				f.Add("Stored at", api.BucketDatasets+"/"+d.Key)
+				f.Add("Uploaded", c.When(d.CreatedAt)+app.By(d.Owner.Name))
+				f.Print()
+			})
+		}, app.Datasets),
 	}
+}
+
+// Open opens data to upload. If they will be checked first, it saves a stream.
+func Open(c *app.Call, path, name string) (*disk.Source, error) {
+	if c.Preview == nil {
+		return disk.Open(c, path, name)
+	}
+	return disk.OpenSaved(c, path, name)
 }
 
 // Upload uploads a file and shows a progress bar on a terminal.
@@ -164,8 +147,7 @@ func datasetDelete(a *app.App) *cobra.Command {
 		Long:  "Delete an uploaded file. Jobs also keep a cleaned copy of its rows, which is deleted with the job.",
 		Example: `  tunemesh dataset delete ds_3f2a9c41d07b8e65
   tunemesh dataset delete ds_3f2a9c41d07b8e65 --cascade`,
-		Args: app.ExactArgs("DATASET"),
-	}, app.Datasets, "were submitted with it", app.DatasetIDs, (*client.Client).DeleteDataset)
+	}, app.Datasets, app.Datasets, "were submitted with it", (*client.Client).DeleteDataset)
 }
 
 func datasetEdit(a *app.App) *cobra.Command {
@@ -173,6 +155,5 @@ func datasetEdit(a *app.App) *cobra.Command {
 		Use: "edit DATASET", Aliases: []string{"rename"},
 		Short:   "Change a dataset's name and notes",
 		Example: `  tunemesh dataset edit ds_3f2a9c41d07b8e65 --name tickets-2026.csv`,
-		Args:    app.ExactArgs("DATASET"),
-	}, app.Datasets, app.DatasetIDs, "api.Dataset", func(c *app.Call, e api.Edit) (any, error) { return c.Mesh.EditDataset(c.Ctx, c.Args[0], e) })
+	}, app.Datasets, "api.Dataset", func(c *app.Call, e api.Edit) (any, error) { return c.Mesh.EditDataset(c.Ctx, c.Args[0], e) })
 }

@@ -2,14 +2,10 @@ package datasets
 
 import (
 	"cmp"
-	"errors"
-	"io"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 
-	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/disk"
@@ -18,69 +14,65 @@ import (
 // bundledModel is the model that is part of this program.
 const bundledModel = "tunemesh-mini"
 
-// previewSource finds the file to read. Since the file is read more than once, data from a
-// pipe is first saved in dir. uploaded reports whether r.File is the id of a dataset.
-func previewSource(c *app.Call, r *app.PreviewRequest, name, dir string) (uploaded bool, err error) {
-	if _, err := os.Stat(r.File); err != nil && r.File != "-" {
-		if !errors.Is(err, fs.ErrNotExist) {
-			return false, disk.FileFault(r.File, err)
+// locate returns a request to read the data that a word names: a file, standard input, or a dataset in the
+// mesh, which it downloads. name replaces the name of the data, unless it is empty.
+func locate(c *app.Call, word, name string) (r app.PreviewRequest, err error) {
+	if disk.Exists(word) {
+		src, err := disk.OpenSaved(c, word, name)
+		if err != nil {
+			return r, err
 		}
-		return true, nil
+		return app.PreviewRequest{File: src.Path, Name: src.Name}, nil
 	}
-	src, err := disk.Open(r.File, name, c.Cmd.InOrStdin())
+	if err := c.Dial(); err != nil {
+		if !app.DatasetID.MatchString(word) {
+			return r, app.NoData(word) // probably a mistyped path
+		}
+		return r, err
+	}
+	id, err := c.FindDataset(word)
 	if err != nil {
-		return false, err
-	}
-	defer src.Close()
-	if r.Name = src.Name; src.Size >= 0 {
-		return false, nil
-	}
-	r.File = filepath.Join(dir, "data")
-	kept, err := os.Create(r.File)
-	if err != nil {
-		return false, err
-	}
-	_, err = io.Copy(kept, src.Body)
-	return false, errors.Join(err, kept.Close())
-}
-
-// previewDataset downloads a dataset's file.
-func previewDataset(c *app.Call, r *app.PreviewRequest, name, dir string) error {
-	id, err := c.Find(app.Datasets, r.File)
-	if app.IsNotFound(err) {
-		return app.NoData(r.File)
-	}
-	if err != nil {
-		return err
+		return r, err
 	}
 	d, err := c.Mesh.Dataset(c.Ctx, id)
 	if err != nil {
-		return err
+		return r, err
 	}
-	file, err := c.Mesh.DatasetFile(c.Ctx, d.ID)
+	file, err := c.Mesh.DatasetFile(c.Ctx, id)
 	if err != nil {
-		return err
+		return r, err
 	}
-	bar := c.Progress("download "+d.ID, file.Size)
+	dir, err := c.TempDir()
+	if err != nil {
+		return r, err
+	}
+	bar := c.Progress("download "+id, file.Size)
 	defer bar.End()
 	r.Name, r.File = cmp.Or(name, filepath.Base(d.Name)), filepath.Join(dir, "data")
-	return disk.FetchObject(c, bar, file, r.File)
+	return r, disk.FetchObject(c, bar, file, r.File)
 }
 
-// previewModel downloads a model's config and tokenizer files.
-func previewModel(c *app.Call, name, dir string) (string, error) {
+// previewModel downloads a model's config and tokenizer files, and returns their folder. That is "" for the
+// bundled model.
+func previewModel(c *app.Call, name string) (string, error) {
+	if name == "" || name == bundledModel {
+		return "", nil
+	}
+	if err := c.Dial(); err != nil {
+		return "", err
+	}
 	if id, err := c.Find(app.Models, name); err == nil {
 		name = id
 	}
 	files, err := c.Mesh.ModelFiles(c.Ctx, name)
-	var p *api.Problem
-	if errors.As(err, &p) && p.Status == 404 {
+	if client.IsNotFound(err) {
 		return "", app.Invalid("choose a folder, or a model from `tunemesh model list`", "unknown model %q", app.Clip(name))
 	}
 	if err != nil {
 		return "", err
 	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	dir, err := c.TempDir()
+	if err != nil {
 		return "", err
 	}
 	bar := c.Progress("download "+name, -1)

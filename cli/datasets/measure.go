@@ -3,12 +3,12 @@ package datasets
 import (
 	"context"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/cli/app"
-	"github.com/tunemesh/tunemesh/cli/jobconfig"
+	"github.com/tunemesh/tunemesh/cli/disk"
 )
 
 // countingTime is how long a dry run may count tokens. Beyond that, the number is estimated from
@@ -22,41 +22,34 @@ func Measure(c *app.Call, spec api.JobSpec) (data *api.PlanData, refused, err er
 	if spec.DatasetID == "" || c.Preview == nil {
 		return nil, nil, nil
 	}
-	dir, err := os.MkdirTemp("", "tunemesh-plan-")
-	if err != nil {
-		return nil, nil, err
+	whole, uploaded := c.Ctx, !disk.Exists(spec.DatasetID)
+	var r app.PreviewRequest
+	if !uploaded { // waiting for a pipe does not count
+		if r, err = locate(c, spec.DatasetID, ""); err != nil {
+			return nil, nil, err
+		}
 	}
-	defer os.RemoveAll(dir)
-	conf, err := jobconfig.ParseConfig(spec.Config, "the config")
-	if len(spec.Config) > 0 && err != nil {
-		return nil, nil, err
-	}
-	r := app.PreviewRequest{File: spec.DatasetID, Config: spec.Config}
-	uploaded, err := previewSource(c, &r, "", dir)
-	if err != nil {
-		return nil, nil, err
-	}
-	ctx, cancel := context.WithTimeout(c.Ctx, countingTime)
+	ctx, cancel := context.WithTimeout(whole, countingTime)
 	defer cancel()
-	timed := *c
-	timed.Ctx = ctx
+	c.Ctx = ctx
+	defer func() { c.Ctx = whole }()
 	if uploaded {
-		if err := previewDataset(&timed, &r, "", dir); err != nil {
-			return nil, nil, c.Ctx.Err() // the server knows the size
+		if r, err = locate(c, spec.DatasetID, ""); err != nil {
+			return nil, nil, whole.Err() // the server knows the size
 		}
 	}
 	size := &api.PlanData{}
 	if info, err := os.Stat(r.File); err == nil {
 		size.Bytes = info.Size()
 	}
-	if model, _ := conf["model"].(string); model != "" && model != bundledModel {
-		if r.ModelDir, err = previewModel(&timed, model, filepath.Join(dir, "model")); err != nil {
-			return size, nil, c.Ctx.Err()
-		}
+	r.Config = spec.Config
+	config, _ := contract.ParseConfig(spec.Config, false) // the preview reports a mistake
+	if r.ModelDir, err = previewModel(c, config.Model); err != nil {
+		return size, nil, whole.Err()
 	}
 	p, err := c.Preview(ctx, r)
 	if ctx.Err() != nil {
-		return size, nil, c.Ctx.Err()
+		return size, nil, whole.Err()
 	}
 	if spec.Pipeline == nil { // another pipeline can read any file
 		refused = reportData(c, p, err)

@@ -3,8 +3,6 @@ package datasets
 import (
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
@@ -47,34 +45,30 @@ func wouldFail(c *app.Call, message, hint string) {
 	c.Remark("Hint: ", hint)
 }
 
-// CheckJob reads the data of a job as its stages will, and returns an error if they would refuse
-// it. It checks only the default pipeline, since another one can read any file. Without a source,
-// the data are in the mesh. They are then checked if that takes little time.
-func CheckJob(c *app.Call, spec api.JobSpec, src *disk.Source) error {
+// CheckJob reads the data of a job as its stages will. It returns their size if it could count it, and an error
+// if the stages would refuse them. It checks only the default pipeline, since another one can read any file.
+// Without a source, the data are in the mesh. They are then checked if that takes little time.
+func CheckJob(c *app.Call, spec api.JobSpec, src *disk.Source) (*api.PlanData, error) {
 	if c.Preview == nil || spec.Pipeline != nil {
-		return nil
+		return nil, nil
 	}
 	if src == nil {
-		_, refused, err := Measure(c, spec)
-		return errors.Join(err, refused)
+		size, refused, err := Measure(c, spec)
+		return size, errors.Join(err, refused)
 	}
-	r := app.PreviewRequest{File: src.Path, Name: src.Name, Config: spec.Config}
 	config, err := contract.ParseConfig(spec.Config, false)
 	if err != nil {
-		return nil // the server names the field
+		return nil, nil // the server names the field
 	}
-	if config.Model != "" && config.Model != bundledModel {
-		dir, err := os.MkdirTemp("", "tunemesh-check-")
-		if err != nil {
-			return err
-		}
-		defer os.RemoveAll(dir)
-		if r.ModelDir, err = previewModel(c, config.Model, filepath.Join(dir, "model")); err != nil {
-			return err
-		}
+	dir, err := previewModel(c, config.Model)
+	if err != nil {
+		return nil, err
 	}
-	p, err := c.Preview(c.Ctx, r)
-	return reportData(c, p, err)
+	p, err := c.Preview(c.Ctx, app.PreviewRequest{File: src.Path, Name: src.Name, Config: spec.Config, ModelDir: dir})
+	if err := reportData(c, p, err); err != nil {
+		return nil, err
+	}
+	return &api.PlanData{Samples: p.Samples, Tokens: p.Tokens}, nil
 }
 
 // reportData tells what a preview found, and returns an error if a job would fail on the data.
@@ -83,7 +77,6 @@ func reportData(c *app.Call, p *contract.Preview, err error) error {
 		return err
 	}
 	c.Remark("Data: ", found(p))
-	c.Submitted = &api.PlanData{Samples: p.Samples, Tokens: p.Tokens}
 	printWarnings(c, p)
 	if len(p.Faults) > 0 {
 		return app.Invalid(p.Faults[0].Hint, "the job would fail on its data: %s", p.Faults[0].Message)

@@ -2,16 +2,13 @@ package datasets
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/internal/assistant"
@@ -39,8 +36,7 @@ two CPU cores. For other languages, choose a BERT model for token classification
 With --json: the number of changed rows, and what was replaced.`,
 		Example: `  tunemesh dataset redact tickets.csv
   tunemesh dataset redact chats.jsonl --names person,place,organization -o public.jsonl`,
-		Args:              app.ExactArgs("FILE"),
-		ValidArgsFunction: a.Complete(app.DatasetIDs),
+		ValidArgsFunction: a.Complete(app.Datasets),
 		RunE:              a.Offline(func(c *app.Call) error { return redact(c, model, output, kinds) }),
 	}
 	f := c.Flags()
@@ -56,12 +52,7 @@ func redact(c *app.Call, model, output string, kinds []string) error {
 			return app.Usage(c.Cmd, "unknown kind %q in --names: want %s", app.Clip(k), strings.Join(nameKinds, ", "))
 		}
 	}
-	dir, err := os.MkdirTemp("", "tunemesh-redact-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
-	name, data, output, err := original(c, dir, output, "-redacted", true)
+	name, data, output, err := original(c, output, "-redacted", true)
 	if err != nil {
 		return err
 	}
@@ -72,21 +63,11 @@ func redact(c *app.Call, model, output string, kinds []string) error {
 		}
 		return found, err
 	})
-	var refused *contract.Error
-	if errors.As(err, &refused) {
-		return app.Invalid(refused.Hint, "%s: %s", name, refused.Message)
-	}
 	if err != nil {
-		return err
+		return dataFault(name, err)
 	}
-	if err := writeCopy(output, redacted); err != nil {
-		return err
-	}
-	if c.JSON {
-		return c.PrintJSON(done)
-	}
-	showRedaction(c, output, done)
-	return nil
+	err := writeCopy(output, redacted)
+	return c.Result(done, err, func() { showRedaction(c, output, done) })
 }
 
 func showRedaction(c *app.Call, output string, done assistant.Redaction) {
@@ -94,7 +75,7 @@ func showRedaction(c *app.Call, output string, done assistant.Redaction) {
 	for _, kind := range slices.Sorted(maps.Keys(done.Counts)) {
 		counts = append(counts, fmt.Sprintf("%d %s", done.Counts[kind], strings.ReplaceAll(kind, "_", " ")))
 	}
-	fmt.Fprintf(c.Out, "Wrote %s. Replaced in %s: %s.\n", output, human.Plural(done.Rows, "row"), cmp.Or(strings.Join(counts, ", "), "nothing"))
+	c.Printf("Wrote %s. Replaced in %s: %s.\n", output, human.Plural(done.Rows, "row"), cmp.Or(strings.Join(counts, ", "), "nothing"))
 	often := slices.SortedFunc(maps.Keys(done.Names), func(a, b string) int {
 		return cmp.Or(done.Names[b]-done.Names[a], strings.Compare(a, b))
 	})
@@ -105,7 +86,7 @@ func showRedaction(c *app.Call, output string, done assistant.Redaction) {
 		names = append(names, fmt.Sprintf("and %d more, which --json lists", more))
 	}
 	if len(names) > 0 {
-		fmt.Fprintln(c.Out, format.Indent("Names: ", strings.Join(names, ", "), c.Screen.Width))
+		c.Println(format.Indent("Names: ", strings.Join(names, ", "), c.Screen.Width))
 	}
 }
 

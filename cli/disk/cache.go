@@ -57,7 +57,7 @@ func OldDownloads(c *app.Call, f CacheFlags, remove bool) (items []api.GarbageIt
 			case "hub":
 				item.ID = strings.ReplaceAll(e.Name(), "--", "/")
 			}
-			item.Reason += ", not used for " + human.Plural(int(idle/(24*time.Hour)), "day")
+			item.Reason += ", not used for " + human.Plural(idle/(24*time.Hour), "day")
 			if remove {
 				if err := os.RemoveAll(path); err != nil {
 					return items, err
@@ -95,10 +95,12 @@ func lastChange(dir string, item *api.GarbageItem) (last time.Time, err error) {
 // CacheFlags are the flags of commands that load a model.
 type CacheFlags struct{ Base, cacheDir string }
 
+// AddCacheDir defines --cache-dir.
 func (f *CacheFlags) AddCacheDir(c *cobra.Command) {
 	c.Flags().StringVar(&f.cacheDir, "cache-dir", "", "`folder` for downloaded models (default: tunemesh in the user's cache folder)")
 }
 
+// CacheFolder returns the path of a download in the cache, or without a name that of all of its kind.
 func CacheFolder(c *app.Call, f CacheFlags, kind, name string) (string, error) {
 	cache := f.cacheDir
 	if cache == "" {

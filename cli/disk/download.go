@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/transfer"
@@ -20,7 +21,9 @@ func FetchAll(c *app.Call, wanted []api.StageArtifact, paths []string) error {
 	s := &staging{}
 	defer s.undo()
 	for i, a := range wanted {
-		err := fetchOne(c, s, a.Artifact, paths[i])
+		bar := c.Progress(filepath.Base(paths[i]), a.Size)
+		err := s.fetch(c, bar, a.Artifact, filepath.Dir(paths[i]), paths[i])
+		bar.End()
 		if app.IsDiskFull(err) {
 			var all int64
 			for _, a := range wanted {
@@ -37,20 +40,18 @@ func FetchAll(c *app.Call, wanted []api.StageArtifact, paths []string) error {
 	return s.place()
 }
 
-// fetchOne downloads an artifact to a temporary file in its target folder.
-func fetchOne(c *app.Call, s *staging, a api.Artifact, path string) error {
+// fetch downloads an artifact to a temporary file in dir, which place renames to path.
+func (s *staging) fetch(c *app.Call, bar *app.Progress, a api.Artifact, dir, path string) error {
 	if err := s.folder(filepath.Dir(path)); err != nil {
 		return unwritable(filepath.Dir(path), err)
 	}
-	tmp, err := s.file(path)
+	tmp, err := os.CreateTemp(dir, ".part-*")
 	if err != nil {
 		return unwritable(path, err)
 	}
 	defer tmp.Close()
-	bar := c.Progress(filepath.Base(path), a.Size)
-	err = download(c, a, tmp, bar)
-	bar.End()
-	if err != nil {
+	s.parts = append(s.parts, [2]string{tmp.Name(), path})
+	if err := download(c, a, tmp, bar); err != nil {
 		return err
 	}
 	if err := errors.Join(tmp.Chmod(0o644), tmp.Close()); err != nil {
@@ -76,7 +77,7 @@ const downloadAttempts = 3
 func download(c *app.Call, a api.Artifact, to *os.File, bar *app.Progress) error {
 	before := bar.Line.Done
 	for n := 1; ; n++ {
-		err := c.Mesh.Download(c.Ctx, a, bar.Writer(to))
+		err := c.Mesh.Download(c.Ctx, a, io.MultiWriter(to, bar))
 		if !errors.Is(err, transfer.ErrCorrupt) || n == downloadAttempts {
 			return err
 		}
@@ -90,8 +91,8 @@ func download(c *app.Call, a api.Artifact, to *os.File, bar *app.Progress) error
 	}
 }
 
-// staging holds temporary files until all downloads are complete. Each file is in its
-// target folder, since a rename is atomic only within one file system.
+// staging holds temporary files until all downloads are complete. Each file is near its
+// target, since a rename is atomic only within one file system.
 type staging struct {
 	parts   [][2]string // temporary path and target path
 	folders []string    // created folders, parents first
@@ -117,15 +118,6 @@ func (s *staging) folder(path string) error {
 	return err
 }
 
-// file creates a temporary file in the folder of path.
-func (s *staging) file(path string) (*os.File, error) {
-	tmp, err := os.CreateTemp(filepath.Dir(path), ".part-*")
-	if err == nil {
-		s.parts = append(s.parts, [2]string{tmp.Name(), path})
-	}
-	return tmp, err
-}
-
 // place renames all files to their target paths.
 func (s *staging) place() error {
 	for len(s.parts) > 0 {
@@ -143,19 +135,16 @@ func (s *staging) undo() {
 	for _, p := range s.parts {
 		_ = os.Remove(p[0])
 	}
-	for i := len(s.folders) - 1; i >= 0; i-- {
-		_ = os.Remove(s.folders[i]) // fails if the folder is not empty
+	for _, dir := range slices.Backward(s.folders) {
+		_ = os.Remove(dir) // fails if the folder is not empty
 	}
 }
 
+// FetchObject downloads a file into a temporary folder, where nobody can mistake a part for the whole.
 func FetchObject(c *app.Call, bar *app.Progress, f api.Artifact, path string) error {
 	file, err := os.Create(path)
 	if err != nil {
 		return err
 	}
-	defer file.Close()
-	if err := download(c, f, file, bar); err != nil {
-		return err
-	}
-	return file.Close()
+	return errors.Join(download(c, f, file, bar), file.Close())
 }

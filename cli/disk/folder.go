@@ -9,7 +9,6 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/app"
-	"github.com/tunemesh/tunemesh/internal/atomicfile"
 	"github.com/tunemesh/tunemesh/internal/human"
 )
 
@@ -28,50 +27,43 @@ func FetchFolder(c *app.Call, name string, files []api.Artifact, dir string) err
 	}
 	part := filepath.Clean(dir) + ".part"
 	bar := c.Progress("download "+name, app.TotalSize(files))
-	err = fetchParts(c, bar, files, part)
+	err = fetchParts(c, bar, files, part, dir)
 	bar.End()
+	if err == nil {
+		_ = os.Remove(dir) // it may be an empty folder
+		if err = os.Rename(part, dir); err != nil {
+			err = unwritable(dir, err)
+		}
+	}
+	if err != nil && hasAll(dir, files) { // another command was faster
+		_ = os.RemoveAll(part)
+		return nil
+	}
 	if app.IsDiskFull(err) {
 		return &app.Error{Code: app.ExitInternal, Cause: err, Title: fmt.Sprintf("the disk is full: %s needs %s", app.Clip(name), human.Bytes(app.TotalSize(files))),
 			Hint: fmt.Sprintf("free some space and run the command again, which continues; the finished files are in %s", part)}
 	}
-	if err != nil {
-		return err
-	}
-	if err := os.Remove(dir); err != nil && !errors.Is(err, fs.ErrNotExist) { // an empty folder
-		return unwritable(dir, err)
-	}
-	if err := os.Rename(part, dir); err != nil && !hasAll(dir, files) { // another process can be faster
-		return unwritable(dir, err)
-	}
-	return nil
+	return err
 }
 
-func fetchParts(c *app.Call, bar *app.Progress, files []api.Artifact, part string) error {
+// fetchParts adds the missing files to the folder part. Another command may rename that to dir at any time, so
+// unfinished files are kept outside it.
+func fetchParts(c *app.Call, bar *app.Progress, files []api.Artifact, part, dir string) error {
 	for _, f := range files {
 		if !filepath.IsLocal(filepath.FromSlash(f.Name)) {
 			return &app.Error{Code: app.ExitRefused, Title: fmt.Sprintf("the name of the file %s leads outside the folder", app.Clip(f.Name))}
 		}
 		path := filepath.Join(part, filepath.FromSlash(f.Name))
-		if hasAll(part, []api.Artifact{f}) { // complete, since files are renamed after their check
+		if hasAll(part, []api.Artifact{f}) || hasAll(dir, files) { // complete, since files are renamed after their check
 			bar.Add(f.Size)
 			continue
 		}
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			return unwritable(path, err)
-		}
-		tmp, err := os.CreateTemp(filepath.Dir(path), ".part-*")
-		if err != nil {
-			return unwritable(path, err)
-		}
-		err = download(c, f, tmp, bar)
+		s := &staging{}
+		err := s.fetch(c, bar, f, filepath.Dir(part), path)
 		if err == nil {
-			err = tmp.Chmod(0o644)
+			err = s.place()
 		}
-		if err = errors.Join(err, tmp.Close()); err == nil {
-			err = atomicfile.Rename(tmp.Name(), path)
-		}
-		if err != nil {
-			_ = os.Remove(tmp.Name())
+		if s.undo(); err != nil {
 			return err
 		}
 	}

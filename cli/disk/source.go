@@ -3,6 +3,7 @@ package disk
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"io"
 	"io/fs"
@@ -18,85 +19,74 @@ type Source struct {
 	Path string    // of the file; "" for a stream that is not saved yet
 	Body io.Reader // also an io.Seeker if the upload can be retried
 	Size int64     // -1 if unknown
-	file *os.File
 }
 
-// Open opens a file, or standard input for "-". It rejects folders and empty
-// files before anything is uploaded.
-func Open(path, name string, stdin io.Reader) (*Source, error) {
+// Exists reports whether a word means a file or standard input, and not something in the mesh.
+func Exists(word string) bool {
+	_, err := os.Stat(word)
+	return word == "-" || !errors.Is(err, fs.ErrNotExist)
+}
+
+// Open opens a file, or standard input for "-", until the command has ended. It rejects folders and empty
+// files before anything is uploaded. The default name is that of the file.
+func Open(c *app.Call, path, name string) (*Source, error) {
 	if path == "-" {
-		if name == "" {
-			name = "stdin"
-		}
-		return peeked(&Source{Name: name, Size: -1}, stdin, "standard input")
+		return peeked(cmp.Or(name, "stdin"), c.Cmd.InOrStdin(), "standard input")
 	}
-	if name == "" {
-		name = filepath.Base(path)
-	}
-	info, err := os.Stat(path)
-	if err != nil {
-		return nil, FileFault(path, err)
-	}
-	if info.IsDir() {
-		return nil, app.Invalid(`name a single file; to make one of texts in a folder: for f in FOLDER/*; do jq -Rsc '{text: .}' "$f"; done > texts.jsonl`, "%s is a directory, not a file", app.Clip(path))
-	}
+	name = cmp.Or(name, filepath.Base(path))
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, FileFault(path, err)
 	}
-	src := &Source{Name: name, Path: path, Body: f, Size: info.Size(), file: f}
-	if !info.Mode().IsRegular() { // the size of a pipe is unknown
-		src.Path, src.Size = "", -1
-		return peeked(src, f, path)
+	c.Cleanup(f.Close)
+	switch info, err := f.Stat(); {
+	case err != nil:
+		return nil, FileFault(path, err)
+	case info.IsDir():
+		const hint = `name a single file; to make one of texts in a folder: for f in FOLDER/*; do jq -Rsc '{text: .}' "$f"; done > texts.jsonl`
+		return nil, app.Invalid(hint, "%s is a directory, not a file", app.Clip(path))
+	case info.Mode().IsRegular() && info.Size() > 0:
+		return &Source{Name: name, Path: path, Body: f, Size: info.Size()}, nil
 	}
-	if src.Size == 0 {
-		src.Close()
-		return nil, app.Invalid("a dataset needs at least one row of data", "%s is empty", app.Clip(path))
-	}
-	return src, nil
+	return peeked(name, f, path) // the size of a pipe is unknown
 }
 
-// peeked waits for the first byte of a stream and rejects an empty one.
-func peeked(src *Source, r io.Reader, what string) (*Source, error) {
-	b := bufio.NewReaderSize(r, 64<<10)
-	if _, err := b.Peek(1); err != nil {
-		src.Close()
-		if errors.Is(err, io.EOF) {
-			return nil, app.Invalid("a dataset needs at least one row of data", "%s is empty", app.Clip(what))
-		}
-		return nil, app.Invalid("", "cannot read %s: %s", app.Clip(what), app.Reason(err))
+// OpenSaved is like Open, but first copies a stream into a file, so that it can be read more than once.
+func OpenSaved(c *app.Call, path, name string) (*Source, error) {
+	src, err := Open(c, path, name)
+	if err != nil || src.Path != "" {
+		return src, err
 	}
-	src.Body = b
-	return src, nil
-}
-
-// Save copies a stream into a folder, so that it can be read first to check it and again to upload
-// it. It does nothing for a file.
-func (s *Source) Save(dir string) error {
-	if s.Path != "" {
-		return nil
+	dir, err := c.TempDir()
+	if err != nil {
+		return nil, err
 	}
 	f, err := os.Create(filepath.Join(dir, "data"))
 	if err != nil {
-		return err
+		return nil, err
 	}
-	n, err := io.Copy(f, s.Body)
+	c.Cleanup(f.Close)
+	n, err := io.Copy(f, src.Body)
 	if err == nil {
 		_, err = f.Seek(0, io.SeekStart)
 	}
 	if err != nil {
-		f.Close()
-		return app.Invalid("free some space, or choose another folder for temporary files with TMPDIR", "cannot save the data in %s: %s", dir, app.Reason(err))
+		const hint = "free some space, or choose another folder for temporary files with TMPDIR"
+		return nil, app.Invalid(hint, "cannot save the data in %s: %s", dir, app.Reason(err))
 	}
-	s.Close()
-	s.Path, s.Body, s.Size, s.file = f.Name(), f, n, f
-	return nil
+	return &Source{Name: src.Name, Path: f.Name(), Body: f, Size: n}, nil
 }
 
-func (s *Source) Close() {
-	if s.file != nil {
-		_ = s.file.Close()
+// peeked waits for the first byte of a stream and rejects an empty one.
+func peeked(name string, r io.Reader, what string) (*Source, error) {
+	b := bufio.NewReaderSize(r, 64<<10)
+	switch _, err := b.Peek(1); {
+	case errors.Is(err, io.EOF):
+		return nil, app.Invalid("a dataset needs at least one row of data", "%s is empty", app.Clip(what))
+	case err != nil:
+		return nil, FileFault(what, err)
 	}
+	return &Source{Name: name, Body: b, Size: -1}, nil
 }
 
 // FileFault returns an error about an input file.

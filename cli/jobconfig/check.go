@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/cli/app"
 )
@@ -16,8 +17,7 @@ func ApplyPolicy(c *app.Call, spec *api.JobSpec) error {
 		return c.Ctx.Err() // the mesh does it anyway
 	}
 	changed, err := contract.WithPolicy(spec.Config, settings.RedactPII)
-	var field contract.FieldError
-	if errors.As(err, &field) {
+	if field, ok := errors.AsType[contract.FieldError](err); ok {
 		return badConfig(field)
 	}
 	spec.Config = changed
@@ -28,20 +28,16 @@ func ApplyPolicy(c *app.Call, spec *api.JobSpec) error {
 func CheckConfig(spec api.JobSpec) error {
 	custom := spec.Pipeline != nil && slices.ContainsFunc(spec.Pipeline.Stages, func(n api.StageSpec) bool { return n.Kind == api.KindCustom })
 	conf, err := contract.ParseConfig(spec.Config, !custom)
-	var faults []contract.FieldError
-	var field contract.FieldError
-	switch {
-	case errors.As(err, &field):
-		faults = []contract.FieldError{field}
-	case err != nil:
+	if field, ok := errors.AsType[contract.FieldError](err); ok {
+		return badConfig(field)
+	}
+	if err != nil {
 		return app.Invalid("", "%s", err)
-	default:
-		faults = conf.WithDefaults().Validate()
 	}
-	if len(faults) == 0 {
-		return nil
+	if faults := conf.WithDefaults().Validate(); len(faults) > 0 {
+		return badConfig(faults...)
 	}
-	return badConfig(faults...)
+	return nil
 }
 
 func badConfig(faults ...contract.FieldError) error {
@@ -56,10 +52,7 @@ func badConfig(faults ...contract.FieldError) error {
 // model and the adapter that it continues.
 func ResolveNames(c *app.Call, spec *api.JobSpec, uploaded bool) error {
 	if uploaded && spec.DatasetID != "" {
-		id, err := c.Find(app.Datasets, spec.DatasetID)
-		if app.IsNotFound(err) {
-			return app.NoData(spec.DatasetID)
-		}
+		id, err := c.FindDataset(spec.DatasetID)
 		if err != nil {
 			return err
 		}
@@ -68,22 +61,23 @@ func ResolveNames(c *app.Call, spec *api.JobSpec, uploaded bool) error {
 	if len(spec.Config) == 0 {
 		return nil
 	}
-	conf, err := ParseConfig(spec.Config, "the config")
+	conf, err := parseConfig(spec.Config, "the config")
 	if err != nil {
 		return err
 	}
 	changed := false
+	training, _ := conf["training"].(map[string]any)
 	for _, r := range []struct {
 		at   map[string]any
 		key  string
 		kind app.Kind
-	}{{conf, "model", app.Models}, {section(conf, "training"), "init_adapter", app.Jobs}} {
+	}{{conf, "model", app.Models}, {training, "init_adapter", app.Jobs}} {
 		word, _ := r.at[r.key].(string)
 		if word == "" {
 			continue
 		}
 		id, err := c.Find(r.kind, word)
-		if app.IsNotFound(err) {
+		if client.IsNotFound(err) {
 			continue // the server knows what to choose from
 		}
 		if err != nil {
@@ -96,10 +90,4 @@ func ResolveNames(c *app.Call, spec *api.JobSpec, uploaded bool) error {
 		spec.Config, err = conf.document()
 	}
 	return err
-}
-
-// section returns an object in a config, or nil.
-func section(conf config, name string) map[string]any {
-	m, _ := conf[name].(map[string]any)
-	return m
 }

@@ -26,24 +26,28 @@ func settingType(path string) string {
 // config is a job's config as a tree of JSON objects.
 type config map[string]any
 
-// ParseConfig parses a config document. The name is for errors.
-func ParseConfig(data []byte, name string) (config, error) {
+// parseConfig parses a config document. The name is for errors.
+func parseConfig(data []byte, name string) (config, error) {
 	var c config
-	d := json.NewDecoder(bytes.NewReader(data))
-	d.UseNumber()
-	err := d.Decode(&c)
-	if err == nil {
-		if _, more := d.Token(); more != io.EOF {
-			return nil, app.Invalid("", "%s contains more than one JSON value", app.Clip(name))
-		}
-	}
-	if err != nil {
-		return nil, app.Invalid("write the config as a JSON object: {\"training\": {\"rank\": 16}}", "%s is not a valid config: %s", app.Clip(name), jsonFault(data, err))
-	}
+	err := decode(data, &c, name, "config", `write the config as a JSON object: {"training": {"rank": 16}}`)
 	if c == nil {
 		c = config{}
 	}
-	return c, nil
+	return c, err
+}
+
+// decode reads the only JSON value in the file with this name.
+func decode(data []byte, to any, name, what, hint string) error {
+	d := json.NewDecoder(bytes.NewReader(data))
+	d.UseNumber()
+	d.DisallowUnknownFields()
+	if err := d.Decode(to); err != nil {
+		return app.Invalid(hint, "%s is not a valid %s: %s", app.Clip(name), what, jsonFault(data, err))
+	}
+	if _, more := d.Token(); more != io.EOF {
+		return app.Invalid("", "%s contains more than one JSON value", app.Clip(name))
+	}
+	return nil
 }
 
 // set applies one KEY=VALUE to the config.

@@ -1,12 +1,14 @@
 package jobconfig
 
 import (
+	"cmp"
 	"encoding/json"
-	"io"
+	"slices"
 	"strings"
 
 	"github.com/oklog/ulid/v2"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
@@ -14,7 +16,7 @@ import (
 	"github.com/tunemesh/tunemesh/cli/disk"
 )
 
-// Flags holds the flags of job submit.
+// Flags holds the flags that describe a job.
 type Flags struct {
 	Job          api.JobSpec
 	ConfigFile   string
@@ -31,9 +33,9 @@ type Flags struct {
 	Base         *api.Job // job to repeat, with the settings above changed; nil for a new one
 }
 
-// Define defines the flags that submit and rerun share.
-func (s *Flags) Define(c *cobra.Command) {
-	f := c.Flags()
+// Define adds the flags with these names to a command, or without names all that submit and rerun share.
+func (s *Flags) Define(a *app.App, c *cobra.Command, names ...string) {
+	f := pflag.NewFlagSet("", pflag.ContinueOnError)
 	f.StringVar(&s.Job.DatasetID, "dataset", "", "a `file` to upload, - for standard input, or a dataset in the mesh")
 	f.StringVar(&s.Job.Name, "name", "", "`name` of the job")
 	f.IntVar(&s.Job.Priority, "priority", 0, "priority from -100 to 100; higher runs first")
@@ -47,16 +49,19 @@ func (s *Flags) Define(c *cobra.Command) {
 	f.BoolVar(&s.Watch, "watch", false, "watch the job until it ends")
 	f.BoolVar(&s.Suggested, "suggested", false, "use the base model and the settings that \"tunemesh ai suggest\" shows")
 	f.BoolVar(&s.DryRun, "dry-run", false, "show what the job would do without submitting it")
-}
-
-func CompleteSubmit(a *app.App, c *cobra.Command) {
-	_ = c.RegisterFlagCompletionFunc("task", app.Fixed(contract.Tasks...))
-	_ = c.RegisterFlagCompletionFunc("model", a.Complete(app.ModelNames))
-	_ = c.RegisterFlagCompletionFunc("dataset", func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
-		return a.Completions(cmd, nil, typed, app.DatasetIDs), cobra.ShellCompDirectiveDefault // and files
+	f.VisitAll(func(flag *pflag.Flag) {
+		if len(names) == 0 || slices.Contains(names, flag.Name) {
+			c.Flags().AddFlag(flag)
+		}
 	})
-	_ = c.RegisterFlagCompletionFunc("set", func(_ *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
-		var out []string
+	// The completion of a flag that the command lacks is ignored.
+	app.Choices(c, "task", contract.Tasks...)
+	a.CompleteFlag(c, "model", app.Models)
+	_ = c.MarkFlagFilename("config", "json")
+	_ = c.RegisterFlagCompletionFunc("dataset", func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
+		return a.Completions(cmd, nil, typed, app.Datasets), cobra.ShellCompDirectiveDefault // and files
+	})
+	_ = c.RegisterFlagCompletionFunc("set", func(_ *cobra.Command, _ []string, typed string) (out []string, _ cobra.ShellCompDirective) {
 		for _, f := range contract.Fields() {
 			if strings.HasPrefix(f.Path, typed) {
 				out = append(out, f.Path+"=")
@@ -64,17 +69,12 @@ func CompleteSubmit(a *app.App, c *cobra.Command) {
 		}
 		return out, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
 	})
-	for _, name := range []string{"config", "pipeline"} {
-		_ = c.MarkFlagFilename(name, "json") // rerun has no --pipeline
-	}
 }
 
 // Spec builds the job from the flags and checks it before anything is sent.
 func Spec(c *app.Call, s Flags) (api.JobSpec, error) {
 	spec := s.Job
-	if c.Workspace != "" {
-		spec.Workspace = c.Workspace
-	}
+	spec.Workspace = cmp.Or(c.Workspace, spec.Workspace)
 	if spec.DatasetID == "" && !s.DryRun {
 		return spec, app.Usage(c.Cmd, "missing --dataset")
 	}
@@ -119,11 +119,12 @@ func Spec(c *app.Call, s Flags) (api.JobSpec, error) {
 	return spec, CheckConfig(spec)
 }
 
+// Config returns the config that the flags give, or nil if it is empty.
 func Config(c *app.Call, s Flags) (json.RawMessage, error) {
 	conf := config{}
 	if s.Base != nil && len(s.Base.Config) > 0 {
 		var err error
-		if conf, err = ParseConfig(s.Base.Config, "the config of job "+s.Base.ID); err != nil {
+		if conf, err = parseConfig(s.Base.Config, "the config of job "+s.Base.ID); err != nil {
 			return nil, err
 		}
 	}
@@ -135,7 +136,7 @@ func Config(c *app.Call, s Flags) (json.RawMessage, error) {
 		if err != nil {
 			return nil, err
 		}
-		if conf, err = ParseConfig(data, s.ConfigFile); err != nil {
+		if conf, err = parseConfig(data, s.ConfigFile); err != nil {
 			return nil, err
 		}
 	}
@@ -161,17 +162,10 @@ func readPipeline(c *app.Call, path string) (*api.Pipeline, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := json.NewDecoder(strings.NewReader(string(data)))
-	d.DisallowUnknownFields()
 	var p api.Pipeline
-	err = d.Decode(&p)
-	if err == nil {
-		if _, more := d.Token(); more != io.EOF {
-			return nil, app.Invalid("", "%s contains more than one JSON value", app.Clip(path))
-		}
-	}
-	if err != nil {
-		return nil, app.Invalid("write a pipeline as {\"stages\": [{\"name\": \"dataset\"}, ...], \"edges\": [{\"from\": \"dataset\", \"to\": \"validation\"}, ...]}", "%s is not a valid pipeline: %s", app.Clip(path), jsonFault(data, err))
+	const example = `{"stages": [{"name": "dataset"}, ...], "edges": [{"from": "dataset", "to": "validation"}, ...]}`
+	if err := decode(data, &p, path, "pipeline", "write a pipeline as "+example); err != nil {
+		return nil, err
 	}
 	if faults := p.Normalize().Validate(); len(faults) > 0 {
 		return nil, &app.Error{Code: app.ExitUsage, Title: app.Clip(path) + " is not a valid pipeline", Fields: faults}

@@ -1,7 +1,6 @@
 package jobs
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/disk"
 	"github.com/tunemesh/tunemesh/cli/table"
@@ -38,9 +36,8 @@ func artifactList(a *app.App) *cobra.Command {
 		Long:  "List a job's artifacts.\nWith --json: an array of api.StageArtifact, each with a link that works without a\ntoken for ten minutes. Files that your token may not read have none.",
 		Example: `  tunemesh artifact list job_01JDCK3V5W8M2N4P6Q7R8S9T0V
   tunemesh artifact list job_01JDCK3V5W8M2N4P6Q7R8S9T0V --stage export`,
-		Args:              app.ExactArgs("JOB"),
-		ValidArgsFunction: a.Complete(app.JobIDs),
-		RunE: a.Online(app.Naming(func(c *app.Call) error {
+		ValidArgsFunction: a.Complete(app.Jobs),
+		RunE: a.Online(func(c *app.Call) error {
 			list, err := listArtifacts(c, c.Args[0], stage)
 			return app.Listing[api.StageArtifact]{
 				Empty:   "The job has no artifacts yet.",
@@ -49,7 +46,7 @@ func artifactList(a *app.App) *cobra.Command {
 					return []string{a.Stage, a.Name, human.Bytes(a.Size), a.Bucket + "/" + a.Key}
 				},
 			}.Print(c, list, err)
-		}, app.Jobs)),
+		}, app.Jobs),
 	}
 	c.Flags().StringVar(&stage, "stage", "", "only artifacts of this `stage`")
 	return c
@@ -58,10 +55,7 @@ func artifactList(a *app.App) *cobra.Command {
 // listArtifacts lists a job's artifacts, of one stage or all stages.
 func listArtifacts(c *app.Call, job, stage string) ([]api.StageArtifact, error) {
 	list, err := c.Mesh.Artifacts(c.Ctx, job)
-	if err != nil {
-		return nil, err
-	}
-	return slices.DeleteFunc(list, func(a api.StageArtifact) bool { return stage != "" && a.Stage != stage }), nil
+	return slices.DeleteFunc(list, func(a api.StageArtifact) bool { return stage != "" && a.Stage != stage }), err
 }
 
 // fetch holds the flags of artifact get.
@@ -94,8 +88,8 @@ With --json: an array of api.StageArtifact, the downloaded artifacts.`,
 			}
 			return nil
 		},
-		ValidArgsFunction: completeArtifacts(a),
-		RunE:              a.Online(app.Naming(func(c *app.Call) error { return getArtifacts(c, f) }, app.Jobs)),
+		ValidArgsFunction: a.Complete(app.Jobs, artifactNames),
+		RunE:              a.Online(func(c *app.Call) error { return getArtifacts(c, f) }, app.Jobs),
 	}
 	c.Flags().StringVar(&f.stage, "stage", "", "only artifacts of this `stage`")
 	c.Flags().StringVarP(&f.output, "output", "o", "", "`path` of the output file or folder, or - for standard output (default: the current folder)")
@@ -111,9 +105,9 @@ func artifactCat(a *app.App) *cobra.Command {
 		Long: `Print an artifact. Its bytes come from the server, so this also works where the object store
 cannot be reached. For large files, "tunemesh artifact get" is faster.
 With --json: the same.`,
-		Example: `  tunemesh artifact cat job_01JDCK3V5W8M2N4P6Q7R8S9T0V metrics.json | jq .`,
-		Args:    app.ExactArgs("JOB", "NAME"), ValidArgsFunction: completeArtifacts(a),
-		RunE: a.Online(app.Naming(func(c *app.Call) error { return c.Mesh.JobFile(c.Ctx, c.Args[0], c.Args[1], c.Out) }, app.Jobs)),
+		Example:           `  tunemesh artifact cat job_01JDCK3V5W8M2N4P6Q7R8S9T0V metrics.json | jq .`,
+		ValidArgsFunction: a.Complete(app.Jobs, artifactNames),
+		RunE:              a.Online(func(c *app.Call) error { return c.Mesh.JobFile(c.Ctx, c.Args[0], c.Args[1], c.Out) }, app.Jobs),
 	}
 }
 
@@ -136,16 +130,12 @@ func getArtifacts(c *app.Call, f fetch) error {
 	if err != nil {
 		return err
 	}
-	if err := disk.FetchAll(c, wanted, paths); err != nil {
-		return err
-	}
-	if c.JSON {
-		return app.PrintList(c, wanted)
-	}
-	for i, a := range wanted {
-		fmt.Fprintf(c.Out, "%s  %s\n", paths[i], human.Bytes(a.Size))
-	}
-	return nil
+	err := disk.FetchAll(c, wanted, paths)
+	return c.Result(wanted, err, func() {
+		for i, a := range wanted {
+			c.Printf("%s  %s\n", paths[i], human.Bytes(a.Size))
+		}
+	})
 }
 
 // choose returns the artifacts that match the names, or all without names.
@@ -211,19 +201,8 @@ func (f fetch) paths(wanted []api.StageArtifact) ([]string, error) {
 	return paths, nil
 }
 
-func completeArtifacts(a *app.App) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
-		if len(args) == 0 {
-			return a.Completions(cmd, args, typed, app.JobIDs), cobra.ShellCompDirectiveNoFileComp
-		}
-		names := func(ctx context.Context, m *client.Client, args []string) ([]string, error) {
-			list, err := m.Artifacts(ctx, args[0])
-			var out []string
-			for _, a := range list {
-				out = append(out, a.Name+"\t"+a.Stage+" "+human.Bytes(a.Size))
-			}
-			return out, err
-		}
-		return a.Completions(cmd, args, typed, names), cobra.ShellCompDirectiveNoFileComp
-	}
-}
+var artifactNames = app.KindIn("artifact", nil,
+	func(c *app.Call) ([]api.StageArtifact, error) { return c.Mesh.Artifacts(c.Ctx, c.Args[0]) },
+	func(_ *app.Call, a api.StageArtifact) app.Named {
+		return app.Named{ID: a.Name, Label: a.Stage + " " + human.Bytes(a.Size)}
+	})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/app"
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 // How often to ask whether a cancelled stage has saved its checkpoint, and for how long.
@@ -29,25 +30,20 @@ or after Ctrl-C, it does not wait; the node still saves the checkpoint.
 With --json: api.JobDetail.`,
 		Example: `  tunemesh job cancel job_01JDCK3V5W8M2N4P6Q7R8S9T0V
   tunemesh job cancel nightly --reason "wrong column"`,
-		Args:              app.ExactArgs("JOB"),
-		ValidArgsFunction: a.Complete(app.JobIDsIn(api.JobPending, api.JobRunning)),
-		RunE: a.Online(app.Naming(func(c *app.Call) error {
+		ValidArgsFunction: a.Complete(app.JobsIn(api.JobPending, api.JobRunning)),
+		RunE: a.Online(func(c *app.Call) error {
 			job, err := c.Mesh.CancelJob(c.Ctx, c.Args[0], why)
 			if err != nil {
 				return err
 			}
 			if !c.JSON {
-				fmt.Fprintf(c.Out, "Job %s is %s.\n", job.ID, job.State)
+				c.Printf("Job %s is %s.\n", job.ID, job.State)
 			}
 			if !now {
 				job = awaitCheckpoints(c, job)
 			}
-			if c.JSON {
-				return c.PrintJSON(job)
-			}
-			fmt.Fprintf(c.Err, "Resume it: tunemesh job resume %s\n", job.ID)
-			return nil
-		}, app.Jobs)),
+			return c.Result(job, nil, func() { c.Note("Resume it: tunemesh job resume " + job.ID) })
+		}, app.Jobs),
 	}
 	c.Flags().StringVar(&why, "reason", "", "reason, shown with the job")
 	c.Flags().BoolVar(&now, "now", false, "do not wait until the checkpoint is saved")
@@ -95,10 +91,7 @@ func awaitCheckpoints(c *app.Call, job api.JobDetail) api.JobDetail {
 			c.Note(fmt.Sprintf("Node %s is disconnected. Stage %s stops when the node is back.", node.Name, stopping[0].Stage))
 			return job
 		}
-		select {
-		case <-c.Ctx.Done():
-		case <-time.After(savingPoll):
-		}
+		_ = wait.Sleep(c.Ctx, savingPoll) // the next round reports Ctrl-C
 	}
 }
 

@@ -1,13 +1,11 @@
 package jobs
 
 import (
-	"context"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/table"
 	"github.com/tunemesh/tunemesh/internal/human"
@@ -31,14 +29,20 @@ type jobCheckpoint struct {
 	api.Checkpoint
 }
 
-func checkpointsOf(j api.JobDetail) (out []jobCheckpoint) {
-	for _, s := range j.Stages {
+// listCheckpoints lists the checkpoints of the job in the first argument.
+func listCheckpoints(c *app.Call) (out []jobCheckpoint, err error) {
+	job, err := c.Mesh.Job(c.Ctx, c.Args[0])
+	for _, s := range job.Stages {
 		for _, k := range s.Checkpoints {
 			out = append(out, jobCheckpoint{s.Name, k})
 		}
 	}
-	return out
+	return out, err
 }
+
+var checkpointNames = app.KindIn("checkpoint", nil, listCheckpoints, func(_ *app.Call, k jobCheckpoint) app.Named {
+	return app.Named{ID: k.Name, Label: k.Stage}
+})
 
 func checkpointList(a *app.App) *cobra.Command {
 	return &cobra.Command{
@@ -46,22 +50,17 @@ func checkpointList(a *app.App) *cobra.Command {
 		Short:             "List the checkpoints of a job, oldest first",
 		Long:              "List the newest 16 checkpoints of each stage of a job, oldest first.\nWith --json: an array of api.Checkpoint with the stage.",
 		Example:           "  tunemesh checkpoint list job_01JDCK3V5W8M2N4P6Q7R8S9T0V",
-		Args:              app.ExactArgs("JOB"),
-		ValidArgsFunction: a.Complete(app.JobIDs),
-		RunE: a.Online(app.Naming(func(c *app.Call) error {
-			job, err := c.Mesh.Job(c.Ctx, c.Args[0])
-			if err != nil {
-				return err
-			}
-			list := checkpointsOf(job)
+		ValidArgsFunction: a.Complete(app.Jobs),
+		RunE: a.Online(func(c *app.Call) error {
+			list, err := listCheckpoints(c)
 			return app.Listing[jobCheckpoint]{
 				Empty:   "This job has no checkpoints.",
 				Columns: []table.Column{{Title: "NAME", Shrink: 12}, {Title: "STAGE"}, {Title: "SIZE", Right: true}, {Title: "AGE", Right: true}},
 				Row: func(k jobCheckpoint) []string {
-					return []string{k.Name, k.Stage, human.Bytes(app.TotalSize(k.Files)), human.Age(k.CreatedAt, c.Now())}
+					return []string{k.Name, k.Stage, human.Bytes(app.TotalSize(k.Files)), c.Age(k.CreatedAt)}
 				},
-			}.Print(c, list, nil)
-		}, app.Jobs)),
+			}.Print(c, list, err)
+		}, app.Jobs),
 	}
 }
 
@@ -75,43 +74,16 @@ newest one is needed to resume it: without --force, nothing is deleted then.
 With --json: api.Deletion.`,
 		Example: `  tunemesh checkpoint delete job_01JDCK3V5W8M2N4P6Q7R8S9T0V
   tunemesh checkpoint delete job_01JDCK3V5W8M2N4P6Q7R8S9T0V epoch_1,epoch_2`,
-		Args: func(c *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return app.Usage(c, "missing JOB")
-			}
-			return app.Surplus(c, args, 2)
-		},
-		ValidArgsFunction: completeCheckpoints(a),
-		RunE: a.Online(app.Naming(func(c *app.Call) error {
+		ValidArgsFunction: a.Complete(app.Jobs, checkpointNames),
+		RunE: a.Online(func(c *app.Call) error {
 			var names []string
 			if len(c.Args) > 1 {
 				names = strings.Split(c.Args[1], ",")
 			}
 			d, err := c.Mesh.DeleteCheckpoints(c.Ctx, c.Args[0], names, force)
-			if err != nil {
-				return err
-			}
-			return c.PrintDeletion(d)
-		}, app.Jobs.ToDelete())),
+			return c.PrintDeletion(d, err)
+		}, app.Jobs.ToDelete()),
 	}
 	c.Flags().BoolVar(&force, "force", false, "also delete the checkpoint from which the job would continue")
 	return c
-}
-
-// completeCheckpoints completes a job, then the names of its checkpoints.
-func completeCheckpoints(a *app.App) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
-		list := app.Completer(app.JobIDs)
-		if len(args) > 0 {
-			list = func(ctx context.Context, m *client.Client, args []string) ([]string, error) {
-				job, err := m.Job(ctx, args[0])
-				var out []string
-				for _, k := range checkpointsOf(job) {
-					out = append(out, k.Name+"\t"+k.Stage)
-				}
-				return out, err
-			}
-		}
-		return a.Completions(cmd, args, typed, list), cobra.ShellCompDirectiveNoFileComp
-	}
 }

@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -22,10 +23,9 @@ if its 95 % confidence interval excludes 0.
 With --json: an api.Comparison. For the curves, see "tunemesh job metrics".`,
 		Example: `  tunemesh job diff job_01JDCK3V5W8M2N4P6Q7R8S9T0V job_01JDCK8Z3T5B7C9D1E2F3G4H5J
   tunemesh job diff nightly experiment --json | jq .scores`,
-		Args:              app.MinArgs("A", "B"),
-		ValidArgsFunction: a.Complete(app.JobIDs),
+		ValidArgsFunction: a.Complete(app.Jobs),
 		RunE: a.Online(func(c *app.Call) error {
-			if err := c.FindAll(app.Jobs); err != nil {
+			if err := c.Resolve(slices.Repeat([]app.Kind{app.Jobs}, len(c.Args))...); err != nil {
 				return err
 			}
 			r, err := c.Mesh.Compare(c.Ctx, c.Args)
@@ -39,19 +39,20 @@ With --json: an api.Comparison. For the curves, see "tunemesh job metrics".`,
 			if err != nil {
 				return err
 			}
-			return printDiff(c, r, curves)
+			printDiff(c, r, curves)
+			return nil
 		}),
 	}
 }
 
-func printDiff(c *app.Call, r api.Comparison, curves []api.Curve) error {
-	f := app.Facts{C: c}
+func printDiff(c *app.Call, r api.Comparison, curves []api.Curve) {
+	f := c.Facts()
 	for i, j := range r.Jobs {
 		f.Add(letter(i), strings.TrimSpace(fmt.Sprintf("%s  %s  %s", j.JobID, j.State, j.Name)))
 	}
 	f.Print()
 	if len(r.Settings)+len(r.Data) == 0 {
-		fmt.Fprintln(c.Out, "\nSettings and data are the same.")
+		c.Println("\nSettings and data are the same.")
 	}
 	for _, part := range []struct {
 		title string
@@ -67,28 +68,23 @@ func printDiff(c *app.Call, r api.Comparison, curves []api.Curve) error {
 		for _, d := range part.rows {
 			t.Row(append([]string{d.Name}, d.Values...)...)
 		}
-		fmt.Fprintln(c.Out)
-		if err := c.Table(&t); err != nil {
-			return err
-		}
+		c.Println()
+		c.Table(&t)
 	}
 	if len(curves) > 0 {
-		fmt.Fprintln(c.Out)
+		c.Println()
 		printCurves(c, c.Args, curves)
 	}
 	if len(r.Scores) == 0 {
-		fmt.Fprintln(c.Out, "\nNone of the jobs has scores yet.")
-		return nil
+		c.Println("\nNone of the jobs has scores yet.")
+		return
 	}
-	fmt.Fprintln(c.Out)
-	if err := c.Table(scoreTable(r)); err != nil {
-		return err
-	}
+	c.Println()
+	c.Table(scoreTable(r))
 	if r.SameTest != nil && !*r.SameTest {
-		fmt.Fprintln(c.Out)
-		fmt.Fprintln(c.Out, format.Indent("", "The test samples differ, so a small change may be due to them.", c.Screen.Width))
+		c.Println()
+		c.Println(format.Indent("", "The test samples differ, so a small change may be due to them.", c.Screen.Width))
 	}
-	return nil
 }
 
 // scoreTable has a column for each job, and one for each change to the first job.

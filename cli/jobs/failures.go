@@ -22,33 +22,23 @@ func jobDeadLetters(a *app.App) *cobra.Command {
 		Long:  "Show the stages that failed permanently, with their errors and last events, for one job or all jobs.\nWith --json: an array of api.DeadLetter.",
 		Example: `  tunemesh job dead-letters
   tunemesh job dead-letters job_01JDCK3V5W8M2N4P6Q7R8S9T0V --events 50`,
-		Args:              app.AtMost(1),
-		ValidArgsFunction: a.Complete(app.JobIDsIn(api.JobFailed)),
-		RunE: a.Online(app.Naming(func(c *app.Call) error {
-			id := ""
-			if len(c.Args) > 0 {
-				id = c.Args[0]
-			}
-			list, err := c.Mesh.DeadLetters(c.Ctx, id)
-			if err != nil {
-				return err
-			}
-			if c.JSON {
-				return app.PrintList(c, list)
-			}
-			if len(list) == 0 {
-				fmt.Fprintln(c.Out, "No dead letters.")
-			}
-			names := nodeNames(c)
-			for i, d := range list {
-				d.NodeID = cmp.Or(names[d.NodeID], d.NodeID)
-				if i > 0 {
-					fmt.Fprintln(c.Out)
+		ValidArgsFunction: a.Complete(app.JobsIn(api.JobFailed)),
+		RunE: a.Online(func(c *app.Call) error {
+			list, err := c.Mesh.DeadLetters(c.Ctx, c.Arg(0))
+			return c.Result(list, err, func() {
+				if len(list) == 0 {
+					c.Println("No dead letters.")
 				}
-				printDeadLetter(c, d, events)
-			}
-			return nil
-		}, app.Jobs)),
+				names := nodeNames(c)
+				for i, d := range list {
+					d.NodeID = cmp.Or(names[d.NodeID], d.NodeID)
+					if i > 0 {
+						c.Println()
+					}
+					printDeadLetter(c, d, events)
+				}
+			})
+		}, app.Jobs),
 	}
 	app.NaturalVar(c, &events, "events", 5, "how many of the last events to show")
 	return c
@@ -58,7 +48,7 @@ func jobDeadLetters(a *app.App) *cobra.Command {
 const maxEventLines = 10
 
 func printDeadLetter(c *app.Call, d api.DeadLetter, events int) {
-	f := app.Facts{C: c}
+	f := c.Facts()
 	f.Add("Job", d.JobID)
 	f.Add("Stage", d.Stage)
 	f.Add("Failed", fmt.Sprintf("%s after %s, on node %s", c.When(d.CreatedAt), human.Plural(d.Tries, "attempt"), d.NodeID))
@@ -66,7 +56,7 @@ func printDeadLetter(c *app.Call, d api.DeadLetter, events int) {
 	f.Print()
 	c.Lines(view.ErrorLines(d.Error, c.Screen.Width, c.Screen.Style))
 	for _, a := range d.Artifacts {
-		fmt.Fprintf(c.Out, "Saved %s: tunemesh artifact get %s %s\n", a.Name, d.JobID, a.Name)
+		c.Printf("Saved %s: tunemesh artifact get %s %s\n", a.Name, d.JobID, a.Name)
 	}
 	if n := len(d.Events) - events; n > 0 {
 		d.Events = d.Events[n:]
@@ -78,7 +68,7 @@ func printDeadLetter(c *app.Call, d api.DeadLetter, events int) {
 			lines = slices.Concat(lines[:maxEventLines/2], []string{c.Screen.Style.Faint(more)}, lines[len(lines)-maxEventLines/2:])
 		}
 		for _, line := range lines {
-			fmt.Fprintln(c.Out, "  "+line)
+			c.Println("  " + line)
 		}
 	}
 	c.Lines(nextSteps(d.Error, d.JobID))
@@ -105,38 +95,32 @@ func jobFailures(a *app.App) *cobra.Command {
 mended a cause, continue the jobs with "tunemesh job resume".
 With --json: an array of api.FailureGroup.`,
 		Example: `  tunemesh job failures`,
-		Args:    app.NoArgs,
 		RunE: a.Online(func(c *app.Call) error {
 			list, err := c.Mesh.Failures(c.Ctx)
-			if err != nil {
-				return err
-			}
-			if c.JSON {
-				return app.PrintList(c, list)
-			}
-			if len(list) == 0 {
-				fmt.Fprintln(c.Out, "No stage has failed permanently.")
-			}
-			for i, g := range list {
-				if i > 0 {
-					fmt.Fprintln(c.Out)
+			return c.Result(list, err, func() {
+				if len(list) == 0 {
+					c.Println("No stage has failed permanently.")
 				}
-				f := app.Facts{C: c}
-				f.Add("Cause", fmt.Sprintf("%s in %s, last %s", g.Code, cmp.Or(g.Kind, "a stage"), c.When(g.LastAt)))
-				f.Add("Error", g.Message)
-				f.Add("Hint", g.Hint)
-				var jobs []string
-				for _, item := range g.Items[:min(len(g.Items), 10)] {
-					jobs = append(jobs, cmp.Or(item.JobName, item.JobID))
+				for i, g := range list {
+					if i > 0 {
+						c.Println()
+					}
+					f := c.Facts()
+					f.Add("Cause", fmt.Sprintf("%s in %s, last %s", g.Code, cmp.Or(g.Kind, "a stage"), c.When(g.LastAt)))
+					f.Add("Error", g.Message)
+					f.Add("Hint", g.Hint)
+					var jobs []string
+					for _, item := range g.Items[:min(len(g.Items), 10)] {
+						jobs = append(jobs, cmp.Or(item.JobName, item.JobID))
+					}
+					text := strings.Join(jobs, ", ")
+					if more := g.Count - len(jobs); more > 0 {
+						text += fmt.Sprintf(" and %d more", more)
+					}
+					f.Add("Jobs", text)
+					f.Print()
 				}
-				text := strings.Join(jobs, ", ")
-				if more := g.Count - len(jobs); more > 0 {
-					text += fmt.Sprintf(" and %d more", more)
-				}
-				f.Add("Jobs", text)
-				f.Print()
-			}
-			return nil
+			})
 		}),
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -41,10 +40,11 @@ func jobList(a *app.App) *cobra.Command {
 		Example: `  tunemesh job list
   tunemesh job list --state running,pending
   tunemesh job list --json --limit 1 | jq -r '.[0].id'`,
-		Args: app.NoArgs,
 		RunE: a.Online(func(c *app.Call) error {
-			if err := checkStates(c.Cmd, states); err != nil {
-				return err
+			for _, s := range states {
+				if err := app.OneOf(c, "state", s, jobStates); err != nil {
+					return err
+				}
 			}
 			list, err := c.Mesh.Jobs(c.Ctx)
 			if err != nil {
@@ -64,7 +64,7 @@ func jobList(a *app.App) *cobra.Command {
 				Empty:   empty,
 				Columns: []table.Column{{Title: "ID"}, {Title: "NAME", Shrink: 7}, {Title: "STATE", Paint: c.Screen.Style.State}, {Title: "DATASET", Shrink: 8, Keep: true}, {Title: "MODEL", Shrink: 6, Keep: true}, {Title: "TIME", Right: true}, {Title: "AGE", Right: true}},
 				Row: func(j api.JobSummary) []string {
-					return []string{j.ID, j.Name, string(j.State), cmp.Or(j.DatasetName, j.DatasetID), j.Model, human.Span(j.StartedAt, j.FinishedAt, c.Now()), human.Age(j.CreatedAt, c.Now())}
+					return []string{j.ID, j.Name, string(j.State), cmp.Or(j.DatasetName, j.DatasetID), j.Model, human.Span(j.StartedAt, j.FinishedAt, c.Now()), c.Age(j.CreatedAt)}
 				},
 				Home: func(j api.JobSummary) string { return j.Workspace },
 			}.Print(c, list, err)
@@ -76,20 +76,11 @@ func jobList(a *app.App) *cobra.Command {
 	}
 	c.Flags().StringSliceVar(&states, "state", nil, "only jobs in these `states`: pending, running, succeeded, failed, cancelled")
 	app.NaturalVar(c, &limit, "limit", 50, "maximum number of jobs; 0 for all")
-	_ = c.RegisterFlagCompletionFunc("state", app.Fixed(jobStates...))
+	app.Choices(c, "state", jobStates...)
 	return c
 }
 
 var jobStates = []string{string(api.JobPending), string(api.JobRunning), string(api.JobSucceeded), string(api.JobFailed), string(api.JobCancelled)}
-
-func checkStates(c *cobra.Command, states []string) error {
-	for _, s := range states {
-		if !slices.Contains(jobStates, s) {
-			return app.Usage(c, "unknown --state %q: choose from %s", app.Clip(s), strings.Join(jobStates, ", "))
-		}
-	}
-	return nil
-}
 
 func jobResume(a *app.App) *cobra.Command {
 	var watch bool
@@ -99,32 +90,20 @@ func jobResume(a *app.App) *cobra.Command {
 		Long:  "Resume a failed or cancelled job. Stages that succeeded do not run again.\nWith --json: api.JobDetail, or with --watch what job watch prints.",
 		Example: `  tunemesh job resume job_01JDCK3V5W8M2N4P6Q7R8S9T0V
   tunemesh job resume job_01JDCK3V5W8M2N4P6Q7R8S9T0V --watch`,
-		Args:              app.ExactArgs("JOB"),
-		ValidArgsFunction: a.Complete(app.JobIDsIn(api.JobFailed, api.JobCancelled)),
-		RunE: a.Online(app.Naming(func(c *app.Call) error {
+		ValidArgsFunction: a.Complete(app.JobsIn(api.JobFailed, api.JobCancelled)),
+		RunE: a.Online(func(c *app.Call) error {
 			job, err := c.Mesh.Job(c.Ctx, c.Args[0])
 			if err != nil {
 				return err
 			}
-			again := " again"
-			if stopped(job) {
-				job, err = c.Mesh.ResumeJob(c.Ctx, c.Args[0])
-			} else {
-				again = " already, so there is nothing to resume"
+			if !stopped(job) {
+				return started(c, job, watch, " already, so there is nothing to resume")
 			}
-			if err != nil {
+			if job, err = c.Mesh.ResumeJob(c.Ctx, job.ID); err != nil {
 				return err
 			}
-			if watch {
-				return watchJob(c, job.ID)
-			}
-			if c.JSON {
-				return c.PrintJSON(job)
-			}
-			fmt.Fprintf(c.Out, "Job %s is %s%s.\n", job.ID, job.State, again)
-			fmt.Fprintf(c.Err, "Watch it: tunemesh job watch %s\n", job.ID)
-			return nil
-		}, app.Jobs)),
+			return started(c, job, watch, " again")
+		}, app.Jobs),
 	}
 	c.Flags().BoolVar(&watch, "watch", false, "watch the job until it ends")
 	return c
@@ -143,8 +122,7 @@ func jobDelete(a *app.App) *cobra.Command {
 checkpoints, metrics and events. Its dataset and base model stay. Jobs that continued to train its
 adapter use it.`,
 		Example: `  tunemesh job delete job_01JDCK3V5W8M2N4P6Q7R8S9T0V`,
-		Args:    app.ExactArgs("JOB"),
-	}, app.Jobs, "continue to train its adapter", app.JobIDsIn(api.JobSucceeded, api.JobFailed, api.JobCancelled), (*client.Client).DeleteJob)
+	}, app.Jobs, app.JobsIn(api.JobSucceeded, api.JobFailed, api.JobCancelled), "continue to train its adapter", (*client.Client).DeleteJob)
 }
 
 func jobEdit(a *app.App) *cobra.Command {
@@ -153,6 +131,5 @@ func jobEdit(a *app.App) *cobra.Command {
 		Short: "Change a job's name, labels and notes",
 		Example: `  tunemesh job edit job_01JDCK3V5W8M2N4P6Q7R8S9T0V --name baseline
   tunemesh job edit baseline --label paper=figure-3 --notes "best run so far"`,
-		Args: app.ExactArgs("JOB"),
-	}, app.Jobs, app.JobIDs, "api.JobDetail", func(c *app.Call, e api.Edit) (any, error) { return c.Mesh.EditJob(c.Ctx, c.Args[0], e) })
+	}, app.Jobs, "api.JobDetail", func(c *app.Call, e api.Edit) (any, error) { return c.Mesh.EditJob(c.Ctx, c.Args[0], e) })
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"os/signal"
 	"slices"
 	"strings"
@@ -39,23 +38,22 @@ With --json: one api.Event per line.`,
 		Example: `  tunemesh job logs job_01JDCK3V5W8M2N4P6Q7R8S9T0V --level warn
   tunemesh job logs job_01JDCK3V5W8M2N4P6Q7R8S9T0V -f --stage training
   tunemesh job logs job_01JDCK3V5W8M2N4P6Q7R8S9T0V --json | jq -c 'select(.loss) | [.step, .loss]'`,
-		Args:              app.ExactArgs("JOB"),
-		ValidArgsFunction: a.Complete(app.JobIDs),
-		RunE: a.Online(app.Naming(func(c *app.Call) error {
-			if !slices.Contains(logLevels, strings.ToLower(f.level)) {
-				return app.Usage(c.Cmd, "unknown --level %q: choose from %s", app.Clip(f.level), strings.Join(logLevels, ", "))
+		ValidArgsFunction: a.Complete(app.Jobs),
+		RunE: a.Online(func(c *app.Call) error {
+			if err := app.OneOf(c, "level", strings.ToLower(f.level), logLevels); err != nil {
+				return err
 			}
 			if f.tail > 0 && f.follow {
 				return app.Usage(c.Cmd, "--tail cannot be combined with --follow")
 			}
 			return printLogs(c, f)
-		}, app.Jobs)),
+		}, app.Jobs),
 	}
 	c.Flags().BoolVarP(&f.follow, "follow", "f", false, "wait for new events until the job ends")
 	c.Flags().StringVar(&f.stage, "stage", "", "only events of this `stage`")
 	c.Flags().StringVar(&f.level, "level", "metric", "minimum `level`: metric, info, warn or error")
 	app.NaturalVar(c, &f.tail, "tail", 0, "only the last `n` events")
-	_ = c.RegisterFlagCompletionFunc("level", app.Fixed(logLevels...))
+	app.Choices(c, "level", logLevels...)
 	return c
 }
 
@@ -113,6 +111,6 @@ func logLine(c *app.Call, e api.Event) error {
 		c.Lines(view.LogLines(e, c.Screen.Style, c.Location(), c.Screen.Width, true))
 		return nil
 	}
-	_, err := fmt.Fprintln(c.Out, strings.TrimRight(view.LogLine(e, c.Screen.Style, c.Location()), " "))
+	_, err := c.Println(strings.TrimRight(view.LogLine(e, c.Screen.Style, c.Location()), " "))
 	return err
 }

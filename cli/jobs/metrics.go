@@ -28,25 +28,19 @@ Curves with more than --points points are thinned; their highest and lowest poin
 		Example: `  tunemesh job metrics nightly
   tunemesh job metrics nightly experiment --name loss,learning_rate
   tunemesh job metrics nightly --json | jq '.[0].values[-1]'`,
-		Args:              app.MinArgs("JOB"),
-		ValidArgsFunction: a.Complete(app.JobIDs),
+		ValidArgsFunction: a.Complete(app.Jobs),
 		RunE: a.Online(func(c *app.Call) error {
-			if err := c.FindAll(app.Jobs); err != nil {
+			if err := c.Resolve(slices.Repeat([]app.Kind{app.Jobs}, len(c.Args))...); err != nil {
 				return err
 			}
 			curves, err := c.Mesh.Metrics(c.Ctx, c.Args, names, points)
-			if err != nil {
-				return err
-			}
-			if c.JSON {
-				return app.PrintList(c, curves)
-			}
-			if len(curves) == 0 {
-				fmt.Fprintln(c.Out, "There are no such metrics yet.")
-				return nil
-			}
-			printCurves(c, c.Args, curves)
-			return nil
+			return c.Result(curves, err, func() {
+				if len(curves) == 0 {
+					c.Println("There are no such metrics yet.")
+					return
+				}
+				printCurves(c, c.Args, curves)
+			})
 		}),
 	}
 	c.Flags().StringSliceVar(&names, "name", nil, "`names` of metrics: loss, eval_loss, learning_rate, tokens_per_sec, samples_per_sec, grad_norm, or your own (default loss,eval_loss)")
@@ -76,9 +70,9 @@ func printCurves(c *app.Call, jobs []string, curves []api.Curve) {
 	}
 	for i, name := range names {
 		if i > 0 {
-			fmt.Fprintln(c.Out)
+			c.Println()
 		}
-		fmt.Fprintf(c.Out, "%s\n", c.Screen.Style.Bold(cmp.Or(curveTitles[name], strings.ReplaceAll(format.Clean(name), "_", " "))))
+		c.Printf("%s\n", c.Screen.Style.Bold(cmp.Or(curveTitles[name], strings.ReplaceAll(format.Clean(name), "_", " "))))
 		lines := make([]api.Curve, len(jobs))
 		low, high, last := math.Inf(1), math.Inf(-1), int64(1)
 		for i, job := range jobs {
@@ -93,18 +87,18 @@ func printCurves(c *app.Call, jobs []string, curves []api.Curve) {
 				label = letter(i) + "  "
 			}
 			if len(line.Values) == 0 {
-				fmt.Fprintf(c.Out, "  %snone\n", label)
+				c.Printf("  %snone\n", label)
 				continue
 			}
 			end := len(line.Values) - 1
-			ends := fmt.Sprintf("%s -> %s after %s", human.Measure(line.Values[0]), human.Measure(line.Values[end]), human.Plural(int(line.Steps[end]), "step"))
+			ends := fmt.Sprintf("%s -> %s after %s", human.Measure(line.Values[0]), human.Measure(line.Values[end]), human.Plural(line.Steps[end], "step"))
 			room := max(min(c.Screen.Width-format.Width(ends)-8, 60), 1)
 			width := max(int(int64(room)*line.Steps[end]/last), 1)
 			values := make([]float64, max(width, len(line.Values))) // short curves are stretched
 			for i := range values {
 				values[i] = line.Values[i*len(line.Values)/len(values)]
 			}
-			fmt.Fprintf(c.Out, "  %s%s  %s\n", label, c.Screen.Style.Busy(format.Fit(view.SparklineFrom(values, width, low, high), room)), ends)
+			c.Printf("  %s%s  %s\n", label, c.Screen.Style.Busy(format.Fit(view.SparklineFrom(values, width, low, high), room)), ends)
 		}
 	}
 }

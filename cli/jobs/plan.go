@@ -3,12 +3,12 @@ package jobs
 import (
 	"errors"
 	"fmt"
-	"os"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/ai"
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/datasets"
+	"github.com/tunemesh/tunemesh/cli/disk"
 	"github.com/tunemesh/tunemesh/cli/jobconfig"
 	"github.com/tunemesh/tunemesh/cli/table"
 	"github.com/tunemesh/tunemesh/internal/human"
@@ -20,8 +20,7 @@ func dryRun(c *app.Call, spec api.JobSpec) error {
 	if err := c.Dial(); err != nil {
 		return err
 	}
-	_, err := os.Stat(spec.DatasetID)
-	uploaded := err != nil && spec.DatasetID != "-"
+	uploaded := !disk.Exists(spec.DatasetID)
 	if err := jobconfig.ResolveNames(c, &spec, uploaded); err != nil {
 		return err
 	}
@@ -46,20 +45,18 @@ func dryRun(c *app.Call, spec api.JobSpec) error {
 	}
 	if len(p.Stages) == 0 {
 		if refused == nil {
-			fmt.Fprintln(c.Out, "The job is valid. It has no built-in training stage to plan.")
+			c.Println("The job is valid. It has no built-in training stage to plan.")
 		}
 		return refused
 	}
 	for _, s := range p.Policies {
-		fmt.Fprintf(c.Out, "Set by the cluster: %s=%s, because %s\n\n", s.Field, s.Value, s.Reason)
+		c.Printf("Set by the cluster: %s=%s, because %s\n\n", s.Field, s.Value, s.Reason)
 	}
 	for i, stage := range p.Stages {
 		if i > 0 {
-			fmt.Fprintln(c.Out)
+			c.Println()
 		}
-		if err := planned(c, p.Model, stage); err != nil {
-			return err
-		}
+		planned(c, p.Model, stage)
 	}
 	if refused == nil {
 		fmt.Fprintln(c.Err, "Nothing was submitted.")
@@ -68,23 +65,19 @@ func dryRun(c *app.Call, spec api.JobSpec) error {
 }
 
 // planned prints the plan of one stage.
-func planned(c *app.Call, model string, stage api.StagePlan) error {
-	f := app.Facts{C: c}
+func planned(c *app.Call, model string, stage api.StagePlan) {
+	f := c.Facts()
 	f.Add("Stage", stage.Stage)
 	f.Add("Model", model)
 	f.Add("Engine", stage.Engine)
-	if stage.MemoryBytes > 0 {
-		f.Add("Memory", human.Memory(stage.MemoryBytes))
-	}
+	f.AddIf(stage.MemoryBytes > 0, "Memory", human.Memory(stage.MemoryBytes))
 	if stage.Time != nil {
 		f.Add("Time", ai.Expected(*stage.Time))
 	}
-	if stage.Waits != "" {
-		f.Add("Would wait", stage.Waits)
-	}
+	f.AddIf(stage.Waits != "", "Would wait", stage.Waits)
 	f.Print()
-	fmt.Fprintln(c.Out, "\nAutomatic settings:")
-	open := app.Facts{C: c}
+	c.Println("\nAutomatic settings:")
+	open := c.Facts()
 	for _, s := range stage.Settings {
 		if s.Field == "memory" && stage.Engine == "native" {
 			continue // the table below shows its parts
@@ -98,23 +91,14 @@ func planned(c *app.Call, model string, stage api.StagePlan) error {
 	}
 	nodes := table.Table{Columns: []table.Column{{Title: "NODE"}, {Title: "CAN RUN IT"}, {Title: "DEVICE OR REASON"}}}
 	for _, n := range stage.Nodes {
-		can := "no"
-		if n.CanRun {
-			can = "yes"
-		}
-		nodes.Row(n.Node, can, n.Reason)
+		nodes.Row(n.Node, app.If(n.CanRun, "yes", "no"), n.Reason)
 	}
-	for _, t := range []struct {
-		rows  int
-		table table.Table
-	}{{len(stage.Memory), memory}, {len(stage.Nodes), nodes}} {
-		if t.rows == 0 {
-			continue
-		}
-		fmt.Fprintln(c.Out)
-		if err := c.Table(&t.table); err != nil {
-			return err
-		}
+	if len(stage.Memory) > 0 {
+		c.Println()
+		c.Table(&memory)
 	}
-	return nil
+	if len(stage.Nodes) > 0 {
+		c.Println()
+		c.Table(&nodes)
+	}
 }

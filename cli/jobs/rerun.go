@@ -25,9 +25,8 @@ submit. "tunemesh job diff" then compares the two jobs. With --json: as job subm
   tunemesh job rerun nightly --apply 1
   tunemesh job rerun nightly --dataset new-tickets.csv
   tunemesh job rerun nightly --set training.rank=32 --dry-run`,
-		Args:              app.ExactArgs("JOB"),
-		ValidArgsFunction: a.Complete(app.JobIDs),
-		RunE: a.Online(app.Naming(func(c *app.Call) error {
+		ValidArgsFunction: a.Complete(app.Jobs),
+		RunE: a.Online(func(c *app.Call) error {
 			job, err := c.Mesh.Job(c.Ctx, c.Args[0])
 			if err != nil {
 				return err
@@ -38,11 +37,10 @@ submit. "tunemesh job diff" then compares the two jobs. With --json: as job subm
 				}
 			}
 			return submit(c, repeat(job.Job, s))
-		}, app.Jobs)),
+		}, app.Jobs),
 	}
-	s.Define(c)
+	s.Define(a, c)
 	app.NaturalVar(c, &apply, "apply", 0, "number of the advice in job show to apply")
-	jobconfig.CompleteSubmit(a, c)
 	return c
 }
 

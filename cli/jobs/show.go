@@ -28,9 +28,8 @@ what the assistant makes of them. For a finished job, compare the base model wit
 the tuned one. With --json: api.JobDetail.`,
 		Example: `  tunemesh job show job_01JDCK3V5W8M2N4P6Q7R8S9T0V
   tunemesh job show job_01JDCK3V5W8M2N4P6Q7R8S9T0V --json | jq '.stages[] | {name, state}'`,
-		Args:              app.ExactArgs("JOB"),
-		ValidArgsFunction: a.Complete(app.JobIDs),
-		RunE: a.Online(app.Naming(func(c *app.Call) error {
+		ValidArgsFunction: a.Complete(app.Jobs),
+		RunE: a.Online(func(c *app.Call) error {
 			job, err := c.Mesh.Job(c.Ctx, c.Args[0])
 			if err != nil {
 				return err
@@ -39,24 +38,21 @@ the tuned one. With --json: api.JobDetail.`,
 				return c.PrintJSON(job)
 			}
 			names := nodeNames(c)
-			job.Stages = slices.Clone(job.Stages)
 			for i, s := range job.Stages {
 				job.Stages[i].NodeID = cmp.Or(names[s.NodeID], s.NodeID)
 			}
 			printJob(c, job)
-			if err := printStages(c, job); err != nil {
-				return err
-			}
+			printStages(c, job)
 			printWaits(c, job)
 			printErrors(c, job)
 			printMetrics(c, job)
 			ai.PrintAdviceOn(c, job)
 			if job.State == api.JobSucceeded {
-				fmt.Fprintln(c.Out)
+				c.Println()
 				return printSummary(c, job)
 			}
 			return nil
-		}, app.Jobs)),
+		}, app.Jobs),
 	}
 }
 
@@ -64,10 +60,7 @@ the tuned one. With --json: api.JobDetail.`,
 // will do.
 func nodeNames(c *app.Call) map[string]string {
 	names := map[string]string{}
-	list, err := c.Mesh.Nodes(c.Ctx)
-	if err != nil {
-		return names
-	}
+	list, _ := c.Mesh.Nodes(c.Ctx)
 	for _, n := range list {
 		names[n.ID] = n.Name
 	}
@@ -75,7 +68,7 @@ func nodeNames(c *app.Call) map[string]string {
 }
 
 func printJob(c *app.Call, job api.JobDetail) {
-	f := app.Facts{C: c}
+	f := c.Facts()
 	f.Add("Job", job.ID)
 	f.Add("Name", job.Name)
 	f.Add("Workspace", job.Workspace)
@@ -86,9 +79,7 @@ func printJob(c *app.Call, job api.JobDetail) {
 	}
 	f.Add("Dataset", job.DatasetID)
 	f.Add("Model", job.Model)
-	if job.Priority != 0 {
-		f.Add("Priority", fmt.Sprint(job.Priority))
-	}
+	f.AddIf(job.Priority != 0, "Priority", fmt.Sprint(job.Priority))
 	f.Add("Labels", app.Labels(job.Labels))
 	f.Add("Config", string(job.Config))
 	f.Add("Submitted", c.When(job.CreatedAt)+app.By(job.Owner.Name))
@@ -96,25 +87,20 @@ func printJob(c *app.Call, job api.JobDetail) {
 		f.Add("Time", human.Span(job.StartedAt, job.FinishedAt, c.Now()))
 	}
 	f.Print()
-	fmt.Fprintln(c.Out)
+	c.Println()
 }
 
-func printStages(c *app.Call, job api.JobDetail) error {
+func printStages(c *app.Call, job api.JobDetail) {
 	t := table.Table{Columns: []table.Column{{Title: "STAGE", Shrink: 10}, {Title: "STATE", Paint: c.Screen.Style.State}, {Title: "ATTEMPT", Right: true}, {Title: "NODE", Shrink: 10}, {Title: "TIME", Right: true}, {Title: "ARTIFACTS", Right: true}, {Title: "CHECKPOINTS", Shrink: 11}}}
 	for _, s := range job.Stages {
-		attempt, artifacts, checkpoints := "", "", ""
-		if s.Attempt > 0 {
-			attempt = fmt.Sprint(s.Attempt)
-		}
-		if len(s.Artifacts) > 0 {
-			artifacts = fmt.Sprint(len(s.Artifacts))
-		}
+		attempt, artifacts := app.If(s.Attempt > 0, fmt.Sprint(s.Attempt), ""), app.If(len(s.Artifacts) > 0, fmt.Sprint(len(s.Artifacts)), "")
+		checkpoints := ""
 		if n := len(s.Checkpoints); n > 0 {
 			checkpoints = fmt.Sprintf("%d, last %s", n, s.Checkpoints[n-1].Name)
 		}
 		t.Row(s.Name, string(s.State), attempt, s.NodeID, human.Span(s.StartedAt, s.FinishedAt, c.Now()), artifacts, checkpoints)
 	}
-	return c.Table(&t)
+	c.Table(&t)
 }
 
 func printWaits(c *app.Call, job api.JobDetail) {
@@ -125,10 +111,10 @@ func printWaits(c *app.Call, job api.JobDetail) {
 			continue
 		}
 		if first {
-			fmt.Fprintf(c.Out, "\n%s\n", c.Screen.Style.Bold("Waiting"))
+			c.Heading("Waiting")
 			first = false
 		}
-		fmt.Fprintln(c.Out, format.Indent("  "+s.Name+": ", format.Clean(why), c.Screen.Width))
+		c.Paragraph("  "+s.Name+": ", why)
 	}
 }
 
@@ -138,17 +124,14 @@ func printErrors(c *app.Call, job api.JobDetail) {
 		if s.Error == nil || s.State.Done() {
 			continue
 		}
-		what := "failed"
-		if s.State != api.StageFailed {
-			what = "failed earlier"
-		}
-		fmt.Fprintf(c.Out, "\n%s\n", c.Screen.Style.Bold(fmt.Sprintf("Stage %s %s (%s, %s)", s.Name, what, human.Plural(max(s.Tries, 1), "attempt"), s.Error.Class)))
+		what := app.If(s.State != api.StageFailed, "failed earlier", "failed")
+		c.Heading(fmt.Sprintf("Stage %s %s (%s, %s)", s.Name, what, human.Plural(max(s.Tries, 1), "attempt"), s.Error.Class))
 		for _, line := range view.ErrorLines(*s.Error, c.Screen.Width-2, c.Screen.Style) {
-			fmt.Fprintln(c.Out, "  "+line)
+			c.Println("  " + line)
 		}
 	}
 	if job.State == api.JobFailed {
-		fmt.Fprintf(c.Out, "\nDetails: tunemesh job dead-letters %s\n", job.ID)
+		c.Printf("\nDetails: tunemesh job dead-letters %s\n", job.ID)
 	}
 }
 
@@ -159,13 +142,13 @@ func printMetrics(c *app.Call, job api.JobDetail) {
 			continue
 		}
 		if first {
-			fmt.Fprintf(c.Out, "\n%s\n", c.Screen.Style.Bold("Metrics"))
+			c.Heading("Metrics")
 			first = false
 		}
 		var parts []string
 		for _, name := range slices.Sorted(maps.Keys(s.Metrics)) {
 			parts = append(parts, format.Clean(metricText(name, s.Metrics[name])))
 		}
-		fmt.Fprintln(c.Out, format.Indent("  "+s.Name+": ", strings.Join(parts, ", "), c.Screen.Width))
+		c.Println(format.Indent("  "+s.Name+": ", strings.Join(parts, ", "), c.Screen.Width))
 	}
 }

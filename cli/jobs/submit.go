@@ -3,7 +3,6 @@ package jobs
 import (
 	"errors"
 	"fmt"
-	"os"
 
 	"github.com/oklog/ulid/v2"
 	"github.com/spf13/cobra"
@@ -13,7 +12,6 @@ import (
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/datasets"
 	"github.com/tunemesh/tunemesh/cli/disk"
-	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/jobconfig"
 	"github.com/tunemesh/tunemesh/internal/human"
 )
@@ -45,13 +43,12 @@ With --watch, the exit code is that of job watch.`,
   tunemesh job submit --dry-run --set training.method=full
   tunemesh job submit --dataset more.csv --set training.init_adapter=job_01JDCK3V5W8M2N4P6Q7R8S9T0V
   tunemesh job submit --dataset tickets.csv --config job.json --pipeline dag.json --name nightly`,
-		Args: app.NoArgs,
 		RunE: a.Offline(func(c *app.Call) error { return submit(c, s) }),
 	}
-	s.Define(c)
+	s.Define(a, c)
 	c.Flags().StringVar(&s.Job.ID, "id", "", "`ULID` for the job; submitting the same job again with the same id has no effect")
 	c.Flags().StringVar(&s.PipelineFile, "pipeline", "", "`FILE` with a custom pipeline as JSON, or - for standard input")
-	jobconfig.CompleteSubmit(a, c)
+	_ = c.MarkFlagFilename("pipeline", "json")
 	return c
 }
 
@@ -68,20 +65,9 @@ func submit(c *app.Call, s jobconfig.Flags) error {
 	if s.DryRun {
 		return dryRun(c, spec)
 	}
-	src, err := datasetFile(c, spec.DatasetID)
-	if err != nil {
-		return err
-	}
-	if src != nil {
-		defer func() { src.Close() }()
-	}
-	if src != nil && c.Preview != nil {
-		dir, err := os.MkdirTemp("", "tunemesh-submit-")
-		if err != nil {
-			return err
-		}
-		defer os.RemoveAll(dir)
-		if err := src.Save(dir); err != nil {
+	var src *disk.Source // nil for a dataset in the mesh
+	if disk.Exists(spec.DatasetID) {
+		if src, err = datasets.Open(c, spec.DatasetID, ""); err != nil {
 			return err
 		}
 	}
@@ -94,20 +80,23 @@ func submit(c *app.Call, s jobconfig.Flags) error {
 	if err := jobconfig.ApplyPolicy(c, &spec); err != nil {
 		return err
 	}
-	if err := datasets.CheckJob(c, spec, src); err != nil {
+	size, err := datasets.CheckJob(c, spec, src)
+	if err != nil {
 		return err
 	}
 	if !s.Suggested && !c.JSON && len(s.Sets) == 0 && s.ConfigFile == "" && s.Base == nil {
-		ai.ShortAdvice(c, spec, src)
+		if src == nil {
+			ai.ShortAdvice(c, api.ConfigRequest{Config: spec.Config, DatasetID: spec.DatasetID})
+		} else if size != nil {
+			ai.ShortAdvice(c, api.ConfigRequest{Config: spec.Config, Data: size})
+		}
 	}
 	if src != nil {
 		d, err := datasets.Upload(c, src)
 		if err != nil {
 			return err
 		}
-		if !c.JSON {
-			fmt.Fprintf(c.Err, "Uploaded %s as %s (%s)\n", format.Clean(d.Name), d.ID, human.Bytes(d.Size))
-		}
+		c.Note(fmt.Sprintf("Uploaded %s as %s (%s)", d.Name, d.ID, human.Bytes(d.Size)))
 		spec.DatasetID = d.ID
 	}
 	if spec.ID == "" {
@@ -117,36 +106,27 @@ func submit(c *app.Call, s jobconfig.Flags) error {
 	if err != nil {
 		return unsure(err, spec)
 	}
-	switch {
-	case s.Watch:
+	return started(c, job, s.Watch, "")
+}
+
+// started ends a command that has started a job. more follows its state.
+func started(c *app.Call, job api.JobDetail, watch bool, more string) error {
+	if watch {
 		return watchJob(c, job.ID)
-	case c.JSON:
-		return c.PrintJSON(job)
 	}
-	fmt.Fprintf(c.Out, "Job %s is %s.\n", job.ID, job.State)
-	fmt.Fprintf(c.Err, "Watch it: tunemesh job watch %s\n", job.ID)
-	return nil
+	return c.Result(job, nil, func() {
+		c.Printf("Job %s is %s%s.\n", job.ID, job.State, more)
+		c.Note("Watch it: tunemesh job watch " + job.ID)
+	})
 }
 
 // unsure adds a hint on how to safely repeat a submission that may have succeeded.
 func unsure(err error, spec api.JobSpec) error {
-	var p *api.Problem
-	if errors.As(err, &p) && p.Outcome != "unknown" {
+	if p, ok := errors.AsType[*api.Problem](err); ok && p.Outcome != "unknown" {
 		return err
 	}
 	f := *app.Explain(err)
 	f.Cause = err
 	f.Hint = fmt.Sprintf("the job may or may not have been submitted; repeat the command with --dataset %s --id %s to submit it only once", spec.DatasetID, spec.ID)
 	return &f
-}
-
-// datasetFile opens the file given by --dataset. It returns nil if there is no such file; then it
-// may be a dataset in the mesh.
-func datasetFile(c *app.Call, dataset string) (*disk.Source, error) {
-	if dataset != "-" {
-		if _, err := os.Stat(dataset); os.IsNotExist(err) {
-			return nil, nil
-		}
-	}
-	return disk.Open(dataset, "", c.Cmd.InOrStdin())
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/app"
-	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/summary"
 	"github.com/tunemesh/tunemesh/cli/view"
 	"github.com/tunemesh/tunemesh/cli/watch"
@@ -30,9 +29,8 @@ the end.`,
 		Example: `  tunemesh job watch job_01JDCK3V5W8M2N4P6Q7R8S9T0V
   tunemesh job watch job_01JDCK3V5W8M2N4P6Q7R8S9T0V | tee job.log
   tunemesh job watch job_01JDCK3V5W8M2N4P6Q7R8S9T0V --json | jq -c .event.loss`,
-		Args:              app.ExactArgs("JOB"),
-		ValidArgsFunction: a.Complete(app.JobIDs),
-		RunE:              a.Online(app.Naming(func(c *app.Call) error { return watchJob(c, c.Args[0]) }, app.Jobs)),
+		ValidArgsFunction: a.Complete(app.Jobs),
+		RunE:              a.Online(func(c *app.Call) error { return watchJob(c, c.Args[0]) }, app.Jobs),
 	}
 }
 
@@ -68,7 +66,7 @@ func watchJob(c *app.Call, id string) error {
 // verdict prints the result of a job: its summary, or what went wrong and what to do
 // next.
 func verdict(c *app.Call, job api.JobDetail) error {
-	fmt.Fprintln(c.Out)
+	c.Println()
 	if job.State == api.JobSucceeded {
 		return printSummary(c, job)
 	}
@@ -76,14 +74,14 @@ func verdict(c *app.Call, job api.JobDetail) error {
 	next := []string{"Details: tunemesh job show " + job.ID}
 	for _, s := range job.Stages {
 		if s.Error != nil && s.State == api.StageFailed {
-			fmt.Fprintf(c.Out, "Stage %s failed after %s:\n", s.Name, human.Plural(max(s.Tries, 1), "attempt"))
+			c.Printf("Stage %s failed after %s:\n", s.Name, human.Plural(max(s.Tries, 1), "attempt"))
 			c.Lines(view.ErrorLines(*s.Error, c.Screen.Width, c.Screen.Style))
 			next = append(next, nextSteps(*s.Error, job.ID)...)
 			explained = true
 		}
 	}
 	if job.Reason != "" && !explained {
-		fmt.Fprintln(c.Out, format.Indent("", format.Clean(job.Reason), c.Screen.Width))
+		c.Paragraph("", job.Reason)
 	}
 	if job.State == api.JobCancelled {
 		next = append(next, "Resume it: tunemesh job resume "+job.ID)
@@ -95,9 +93,6 @@ func verdict(c *app.Call, job api.JobDetail) error {
 // printSummary prints the results of a finished job. If the artifacts cannot be listed, it
 // prints those that the stages reported.
 func printSummary(c *app.Call, job api.JobDetail) error {
-	artifacts, err := c.Mesh.Artifacts(c.Ctx, job.ID)
-	if err != nil {
-		artifacts = nil
-	}
+	artifacts, _ := c.Mesh.Artifacts(c.Ctx, job.ID)
 	return summary.Write(c.Out, job, artifacts, summary.Options{Width: c.Screen.Width, TableWidth: c.Screen.TableWidth(), Style: c.Screen.Style})
 }

@@ -1,7 +1,7 @@
 package models
 
 import (
-	"fmt"
+	"cmp"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -21,31 +21,16 @@ interrupted download. For the tuned model of a job, see "tunemesh artifact get -
 With --json: an array of api.Artifact, the files.`,
 		Example: `  tunemesh model get smollm2
   tunemesh model get smollm2 ./models/smollm2`,
-		Args: func(c *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return app.Usage(c, "missing NAME")
-			}
-			return app.Surplus(c, args, 2)
-		},
-		ValidArgsFunction: a.Complete(app.ModelNames),
-		RunE: a.Online(app.Naming(func(c *app.Call) error {
+		ValidArgsFunction: a.Complete(app.Models),
+		RunE: a.Online(func(c *app.Call) error {
 			name := c.Args[0]
 			files, err := c.Mesh.ModelFiles(c.Ctx, name)
 			if err != nil {
 				return err
 			}
-			dir := filepath.Base(name)
-			if len(c.Args) > 1 {
-				dir = c.Args[1]
-			}
-			if err := disk.FetchFolder(c, name, files, dir); err != nil {
-				return err
-			}
-			if c.JSON {
-				return app.PrintList(c, files)
-			}
-			fmt.Fprintf(c.Out, "%s  %s in %s\n", dir, human.Bytes(app.TotalSize(files)), human.Plural(len(files), "file"))
-			return nil
-		}, app.Models)),
+			dir := cmp.Or(c.Arg(1), filepath.Base(name))
+			err := disk.FetchFolder(c, name, files, dir)
+			return c.Say(files, err, "%s  %s in %s", dir, human.Bytes(app.TotalSize(files)), human.Plural(len(files), "file"))
+		}, app.Models),
 	}
 }

@@ -13,13 +13,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/cli/app"
-	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/internal/human"
 )
 
-// Remote reports whether a source is not a path: hf:ORG/NAME[@REVISION],
+// isRemote reports whether a source is not a path: hf:ORG/NAME[@REVISION],
 // hf:ORG/NAME/FILE.gguf, ollama:NAME[:TAG] or s3:NAME.
-func Remote(source string) bool {
+func isRemote(source string) bool {
 	for _, scheme := range []string{"hf:", "ollama:", "s3:"} {
 		if strings.HasPrefix(source, scheme) {
 			return true
@@ -86,7 +85,6 @@ With --json: api.Model; with --dry-run, a description of the converted model.`,
 // importCommand adds the arguments and flags that pull and import share.
 func importCommand(a *app.App, c *cobra.Command) *cobra.Command {
 	var f importFlags
-	c.Args = app.ExactArgs("SOURCE")
 	c.RunE = a.Offline(func(c *app.Call) error { return importModel(c, f) })
 	flags := c.Flags()
 	flags.StringVar(&f.name, "name", "", "`name` in the mesh (default: the name of SOURCE in lower case)")
@@ -95,13 +93,13 @@ func importCommand(a *app.App, c *cobra.Command) *cobra.Command {
 	flags.BoolVar(&f.dryRun, "dry-run", false, "check and convert the model without uploading it; needs no server, except for s3:NAME")
 	flags.StringVar(&f.workDir, "work-dir", "", "`folder` for temporary files (default: the system's temporary folder)")
 	flags.StringVar(&f.cacheDir, "cache-dir", "", "`folder` for partial downloads (default: tunemesh in the user's cache folder)")
-	_ = c.RegisterFlagCompletionFunc("dtype", cobra.FixedCompletions([]string{"F32", "F16", "BF16"}, cobra.ShellCompDirectiveNoFileComp))
+	app.Choices(c, "dtype", "F32", "F16", "BF16")
 	return c
 }
 
 func importModel(c *app.Call, f importFlags) error {
 	source := c.Args[0]
-	remote := Remote(source)
+	remote := isRemote(source)
 	if !remote {
 		if c.Cmd.Name() == "pull" {
 			return app.Invalid("use hf:ORG/NAME, ollama:NAME or s3:NAME; for a local folder or file use `tunemesh model import`", "%s is not a remote source", app.Clip(source))
@@ -144,7 +142,10 @@ func importModel(c *app.Call, f importFlags) error {
 			return err
 		}
 	}
-	found, err := runImport(c, app.ImportRequest{Source: source, Name: c.Args[0], OutDir: folder, DType: f.dtype, CacheDir: f.cacheDir})
+	r := app.ImportRequest{Source: source, Name: c.Args[0], OutDir: folder, DType: f.dtype, CacheDir: f.cacheDir}
+	end := c.Follow(&r)
+	found, err := c.Import(c.Ctx, r)
+	end()
 	if err != nil {
 		return importFault(c, f, err)
 	}
@@ -152,14 +153,10 @@ func importModel(c *app.Call, f importFlags) error {
 		found.Source = cmp.Or(found.Source, c.Args[0])
 	}
 	for _, w := range found.Warnings {
-		fmt.Fprintln(c.Err, format.Indent("Warning: ", format.Clean(w), c.ScreenOf(c.Err).Width))
+		c.Remark("Warning: ", w)
 	}
 	if f.dryRun {
-		if c.JSON {
-			return c.PrintJSON(found)
-		}
-		showImported(c, found, "")
-		return nil
+		return c.Result(found, nil, func() { showImported(c, found, "") })
 	}
 	m, err := uploadModel(c, f, folder, found)
 	if err != nil {
@@ -168,18 +165,10 @@ func importModel(c *app.Call, f importFlags) error {
 	if found.Done != nil {
 		found.Done()
 	}
-	if c.JSON {
-		return c.PrintJSON(m)
-	}
-	showImported(c, found, m.Name)
-	fmt.Fprintf(c.Err, "Next: tunemesh job submit --model %s --dataset FILE --watch\n", m.Name)
-	return nil
-}
-
-// runImport calls the Importer and shows its progress.
-func runImport(c *app.Call, r app.ImportRequest) (app.Imported, error) {
-	defer c.Follow(&r)()
-	return c.Import(c.Ctx, r)
+	return c.Result(m, nil, func() {
+		showImported(c, found, m.Name)
+		fmt.Fprintf(c.Err, "Next: tunemesh job submit --model %s --dataset FILE --watch\n", m.Name)
+	})
 }
 
 // importFault assigns an exit code to an Importer's error unless it already has one.
@@ -197,7 +186,7 @@ func importFault(c *app.Call, f importFlags, err error) error {
 }
 
 func showImported(c *app.Call, m app.Imported, name string) {
-	f := app.Facts{C: c}
+	f := c.Facts()
 	f.Add("Model", name)
 	f.Add("Source", m.Source)
 	f.Add("Architecture", m.Architecture)
@@ -207,7 +196,7 @@ func showImported(c *app.Call, m app.Imported, name string) {
 		numbers += ", from " + m.SourceDType
 	}
 	f.Add("Number format", numbers)
-	f.Add("Context", human.Count(int64(m.Context))+" tokens")
+	f.Add("Context", human.Count(m.Context)+" tokens")
 	f.Add("Tokenizer", m.Tokenizer)
 	f.Add("Template", m.Template)
 	f.Add("License", m.License)
@@ -229,7 +218,7 @@ var (
 
 // modelName derives a model name from the last part of a source.
 func modelName(source string) string {
-	if scheme, rest, ok := strings.Cut(source, ":"); ok && Remote(source) {
+	if scheme, rest, ok := strings.Cut(source, ":"); ok && isRemote(source) {
 		switch scheme {
 		case "hf":
 			rest, _, _ = strings.Cut(rest, "@")

@@ -1,7 +1,6 @@
 package models
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -38,7 +37,6 @@ func modelList(a *app.App) *cobra.Command {
 		Short:   "List the base models, or the tuned ones",
 		Long:    "List the base models, or with --tuned the models that jobs have tuned.\nWith --json: an array of api.Model.",
 		Example: "  tunemesh model list\n  tunemesh model list --tuned",
-		Args:    app.NoArgs,
 		RunE: a.Online(func(c *app.Call) error {
 			if tuned {
 				return tunedModels(c)
@@ -48,7 +46,7 @@ func modelList(a *app.App) *cobra.Command {
 				Empty:   "No base models yet.",
 				Columns: []table.Column{{Title: "NAME", Shrink: 16}, {Title: "ARCHITECTURE", Shrink: 12}, {Title: "PARAMETERS", Right: true}, {Title: "SIZE", Right: true}, {Title: "LICENSE", Shrink: 8}, {Title: "AGE", Right: true}},
 				Row: func(m api.Model) []string {
-					return []string{m.Name, m.Architecture, parameters(m), human.Bytes(app.TotalSize(m.Files)), m.License, human.Age(m.CreatedAt, c.Now())}
+					return []string{m.Name, m.Architecture, app.If(m.Parameters > 0, human.Short(m.Parameters), ""), human.Bytes(app.TotalSize(m.Files)), m.License, c.Age(m.CreatedAt)}
 				},
 			}.Print(c, list, err)
 		}),
@@ -67,16 +65,9 @@ func tunedModels(c *app.Call) error {
 			if r := m.Tuned.Result; r != nil && r.Text != "" {
 				result = r.Title + " " + r.Text
 			}
-			return []string{m.Tuned.JobID, m.Tuned.JobName, m.Tuned.Base, strings.Join(m.Tuned.Formats, ", "), human.Bytes(m.Tuned.Size), result, human.Age(m.CreatedAt, c.Now())}
+			return []string{m.Tuned.JobID, m.Tuned.JobName, m.Tuned.Base, strings.Join(m.Tuned.Formats, ", "), human.Bytes(m.Tuned.Size), result, c.Age(m.CreatedAt)}
 		},
 	}.Print(c, list, err)
-}
-
-func parameters(m api.Model) string {
-	if m.Parameters <= 0 {
-		return ""
-	}
-	return human.Short(m.Parameters)
 }
 
 func modelShow(a *app.App) *cobra.Command {
@@ -85,34 +76,27 @@ func modelShow(a *app.App) *cobra.Command {
 		Short:             "Show a base model and its files",
 		Long:              "Show a base model and its files.\nWith --json: api.Model.",
 		Example:           "  tunemesh model show tunemesh-mini",
-		Args:              app.ExactArgs("NAME"),
-		ValidArgsFunction: a.Complete(app.ModelNames),
-		RunE: a.Online(app.Naming(func(c *app.Call) error {
+		ValidArgsFunction: a.Complete(app.Models),
+		RunE: a.Online(func(c *app.Call) error {
 			m, err := c.Mesh.Model(c.Ctx, c.Args[0])
-			if err != nil {
-				return err
-			}
-			if c.JSON {
-				return c.PrintJSON(m)
-			}
-			f := app.Facts{C: c}
-			f.Add("Model", m.Name)
-			f.Add("Architecture", m.Architecture)
-			if m.Parameters > 0 {
-				f.Add("Parameters", human.Count(m.Parameters))
-			}
-			f.Add("License", m.License)
-			f.Add("Source", m.Source)
-			f.Add("SHA-256", m.SHA256)
-			f.Add("Added", c.When(m.CreatedAt))
-			f.Print()
-			fmt.Fprintln(c.Out)
-			t := table.Table{Columns: []table.Column{{Title: "FILE", Shrink: 16}, {Title: "SIZE", Right: true}, {Title: "STORED AT", Shrink: 20, Middle: true}}}
-			for _, file := range m.Files {
-				t.Row(file.Name, human.Bytes(file.Size), file.Bucket+"/"+file.Key)
-			}
-			return c.Table(&t)
-		}, app.Models)),
+			return c.Result(m, err, func() {
+				f := c.Facts()
+				f.Add("Model", m.Name)
+				f.Add("Architecture", m.Architecture)
+				f.AddIf(m.Parameters > 0, "Parameters", human.Count(m.Parameters))
+				f.Add("License", m.License)
+				f.Add("Source", m.Source)
+				f.Add("SHA-256", m.SHA256)
+				f.Add("Added", c.When(m.CreatedAt))
+				f.Print()
+				c.Println()
+				t := table.Table{Columns: []table.Column{{Title: "FILE", Shrink: 16}, {Title: "SIZE", Right: true}, {Title: "STORED AT", Shrink: 20, Middle: true}}}
+				for _, file := range m.Files {
+					t.Row(file.Name, human.Bytes(file.Size), file.Bucket+"/"+file.Key)
+				}
+				c.Table(&t)
+			})
+		}, app.Models),
 	}
 }
 
@@ -122,8 +106,7 @@ func modelDelete(a *app.App) *cobra.Command {
 		Short:   "Delete a base model",
 		Long:    "Delete a base model. This requires the role admin. Files that it shares with other models stay.",
 		Example: `  tunemesh model delete smollm2`,
-		Args:    app.ExactArgs("NAME"),
-	}, app.Models, "fine-tune it", app.ModelNames, (*client.Client).DeleteModel)
+	}, app.Models, app.Models, "fine-tune it", (*client.Client).DeleteModel)
 }
 
 func modelEdit(a *app.App) *cobra.Command {
@@ -131,6 +114,5 @@ func modelEdit(a *app.App) *cobra.Command {
 		Use:     "edit MODEL",
 		Short:   "Change the notes on a base model",
 		Example: `  tunemesh model edit smollm2 --notes "our default for short texts"`,
-		Args:    app.ExactArgs("MODEL"),
-	}, app.Models, app.ModelNames, "api.Model", func(c *app.Call, e api.Edit) (any, error) { return c.Mesh.EditModel(c.Ctx, c.Args[0], e) })
+	}, app.Models, "api.Model", func(c *app.Call, e api.Edit) (any, error) { return c.Mesh.EditModel(c.Ctx, c.Args[0], e) })
 }

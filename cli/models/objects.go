@@ -23,11 +23,7 @@ func fetchObjects(c *app.Call, name, dir string) (string, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
-	var total int64
-	for _, f := range files {
-		total += f.Size
-	}
-	bar := c.Progress("download "+name, total)
+	bar := c.Progress("download "+name, app.TotalSize(files))
 	defer bar.End()
 	only := ""
 	for _, f := range files {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/format"
 )
@@ -20,11 +21,10 @@ const uploadTries = 3
 // uploadModel uploads the files that the mesh lacks and registers the model.
 func uploadModel(c *app.Call, f importFlags, folder string, found app.Imported) (api.Model, error) {
 	have, err := c.Mesh.Model(c.Ctx, f.name)
-	var p *api.Problem
 	switch {
 	case err == nil && have.SHA256 != api.ModelSHA256(found.Files) && !f.replace:
 		return have, &app.Error{Code: app.ExitRefused, Title: fmt.Sprintf("a different model named %s already exists", f.name), Hint: "choose another --name, or replace the model with --replace"}
-	case err != nil && !(errors.As(err, &p) && p.Status == 404):
+	case err != nil && !client.IsNotFound(err):
 		return have, err
 	}
 	for try := 1; ; try++ {
@@ -43,7 +43,8 @@ func uploadModel(c *app.Call, f importFlags, folder string, found app.Imported) 
 		}
 		made, err := c.Mesh.CreateModel(c.Ctx, f.name, manifest)
 		// A new leader does not know the challenge.
-		if errors.As(err, &p) && (p.Type == api.ProblemNotStored || p.Type == api.ProblemChallenge) && try < uploadTries {
+		p, ok := errors.AsType[*api.Problem](err)
+		if ok && (p.Type == api.ProblemNotStored || p.Type == api.ProblemChallenge) && try < uploadTries {
 			continue
 		}
 		if err == nil && sent == 0 {
@@ -64,9 +65,9 @@ func published(source string) string {
 // alreadyStored returns a note that the mesh already has the model, with its other name
 // if there is one.
 func alreadyStored(c *app.Call, made api.Model) string {
-	list, err := c.Mesh.Models(c.Ctx)
+	list, _ := c.Mesh.Models(c.Ctx)
 	for _, m := range list {
-		if err == nil && m.SHA256 == made.SHA256 && m.Name != made.Name {
+		if m.SHA256 == made.SHA256 && m.Name != made.Name {
 			return fmt.Sprintf("The mesh already has this model under the name %s: nothing was uploaded.", format.Clean(m.Name))
 		}
 	}
@@ -75,22 +76,18 @@ func alreadyStored(c *app.Call, made api.Model) string {
 
 // sendModel uploads the files that the mesh lacks and returns their number.
 func sendModel(c *app.Call, name, folder string, found app.Imported) (int, error) {
-	places, err := c.Mesh.RequestModelUploads(c.Ctx, name, found.Files)
-	if err != nil || len(places) == 0 {
+	missing, err := c.Mesh.RequestModelUploads(c.Ctx, name, found.Files)
+	if err != nil || len(missing) == 0 {
 		return 0, err
 	}
-	var total int64
-	for _, p := range places {
-		total += p.Size
-	}
-	bar := c.Progress("upload "+name, total)
+	bar := c.Progress("upload "+name, app.TotalSize(missing))
 	defer bar.End()
-	for _, p := range places {
+	for _, p := range missing {
 		if err := sendModelFile(c, bar, name, found.Files, p, filepath.Join(folder, filepath.FromSlash(p.Name))); err != nil {
 			return 0, err
 		}
 	}
-	return len(places), nil
+	return len(missing), nil
 }
 
 func sendModelFile(c *app.Call, bar *app.Progress, model string, files []api.ModelFile, to api.Artifact, path string) error {
@@ -99,5 +96,5 @@ func sendModelFile(c *app.Call, bar *app.Progress, model string, files []api.Mod
 		return err
 	}
 	defer file.Close()
-	return c.Mesh.SendModelFile(c.Ctx, model, files, to, file, bar.Moved)
+	return c.Mesh.SendModelFile(c.Ctx, model, files, to, file, bar.Add)
 }

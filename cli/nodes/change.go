@@ -2,7 +2,6 @@ package nodes
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -20,23 +19,15 @@ func nodeVerb(a *app.App, use, short, long, done string, change func(*client.Cli
 		Short:             short,
 		Long:              long + "\nWith --json: api.Node.",
 		Example:           "  tunemesh node " + use + " node_5f0c2b9a7e31",
-		Args:              app.ExactArgs("NODE"),
-		ValidArgsFunction: a.Complete(app.NodeIDs),
+		ValidArgsFunction: a.Complete(app.Nodes),
 		RunE: a.Online(func(c *app.Call) error {
-			n, err := findNode(c, c.Args[0])
+			n, err := c.Mesh.Node(c.Ctx, c.Args[0])
 			if err != nil {
 				return err
 			}
 			changed, err := change(c.Mesh, c.Ctx, n.ID)
-			if err != nil {
-				return err
-			}
-			if c.JSON {
-				return c.PrintJSON(changed)
-			}
-			fmt.Fprintf(c.Out, "%s (%s) %s\n", n.ID, format.Clean(n.Name), done)
-			return nil
-		}),
+			return c.Say(changed, err, "%s (%s) %s", n.ID, format.Clean(n.Name), done)
+		}, app.Nodes),
 	}
 }
 
@@ -84,29 +75,16 @@ until they end. The members of other workspaces do not see the node any more. Wi
 		Example: `  tunemesh node limit ws-anna vision
   tunemesh node limit ws-anna --all`,
 		Args:              cobra.MinimumNArgs(1),
-		ValidArgsFunction: a.Complete(app.NodeIDs),
+		ValidArgsFunction: a.Complete(app.Nodes),
 		RunE: a.Online(func(c *app.Call) error {
 			names := c.Args[1:]
 			if all == (len(names) > 0) {
 				return app.Usage(c.Cmd, "name one or more workspaces, or use --all")
 			}
-			n, err := findNode(c, c.Args[0])
-			if err != nil {
-				return err
-			}
-			if n, err = c.Mesh.LimitNode(c.Ctx, n.ID, names); err != nil {
-				return err
-			}
-			switch {
-			case c.JSON:
-				return c.PrintJSON(n)
-			case all:
-				fmt.Fprintf(c.Out, "%s runs jobs of all workspaces.\n", format.Clean(n.Name))
-			default:
-				fmt.Fprintf(c.Out, "%s runs only jobs of %s.\n", format.Clean(n.Name), strings.Join(n.Workspaces, ", "))
-			}
-			return nil
-		}),
+			n, err := c.Mesh.LimitNode(c.Ctx, c.Args[0], names)
+			which := app.If(all, "jobs of all workspaces", "only jobs of "+strings.Join(n.Workspaces, ", "))
+			return c.Say(n, err, "%s runs %s.", format.Clean(n.Name), which)
+		}, app.Nodes),
 	}
 	c.Flags().BoolVar(&all, "all", false, "run jobs of all workspaces again")
 	return c

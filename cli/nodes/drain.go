@@ -12,6 +12,7 @@ import (
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/internal/human"
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 const (
@@ -37,8 +38,7 @@ With --json: api.Node.`,
 		Example: `  tunemesh node drain node_5f0c2b9a7e31
   tunemesh node drain ws-anna --wait --timeout 2h && ssh ws-anna sudo reboot
   tunemesh node drain node_5f0c2b9a7e31 --undo`,
-		Args:              app.ExactArgs("NODE"),
-		ValidArgsFunction: a.Complete(app.NodeIDs),
+		ValidArgsFunction: a.Complete(app.Nodes),
 		RunE: a.Online(func(c *app.Call) error {
 			switch {
 			case o.undo && o.wait:
@@ -49,7 +49,7 @@ With --json: api.Node.`,
 				return app.Usage(c.Cmd, "invalid --timeout %s: want a duration such as 2h", o.timeout)
 			}
 			return runDrain(c, o)
-		}),
+		}, app.Nodes),
 	}
 	c.Flags().BoolVar(&o.undo, "undo", false, "place attempts on the node again")
 	c.Flags().BoolVar(&o.wait, "wait", false, "wait until nothing runs on the node")
@@ -58,45 +58,28 @@ With --json: api.Node.`,
 }
 
 func runDrain(c *app.Call, o drainOptions) error {
-	n, err := findNode(c, c.Args[0])
-	if err != nil {
-		return err
-	}
-	if n, err = c.Mesh.DrainNode(c.Ctx, n.ID, !o.undo); err != nil {
-		return err
-	}
-	if o.wait {
-		if n, err = awaitIdle(c, n, o.timeout); err != nil {
-			return err
-		}
-	}
+	n, err := c.Mesh.DrainNode(c.Ctx, c.Args[0], !o.undo)
 	who := n.ID + " (" + format.Clean(n.Name) + ")"
 	switch {
-	case c.JSON:
-		return c.PrintJSON(n)
 	case o.undo:
-		fmt.Fprintf(c.Out, "%s accepts attempts again.\n", who)
-	case o.wait:
-		fmt.Fprintf(c.Out, "%s is drained: nothing runs on it.\n", who)
-	default:
-		fmt.Fprintf(c.Out, "%s is draining: %s still running.\n", who, human.Plural(n.Running, "attempt"))
+		return c.Say(n, err, "%s accepts attempts again.", who)
+	case o.wait && err == nil:
+		n, err = awaitIdle(c, n, who, o.timeout)
+		return c.Say(n, err, "%s is drained: nothing runs on it.", who)
 	}
-	return nil
+	return c.Say(n, err, "%s is draining: %s still running.", who, human.Plural(n.Running, "attempt"))
 }
 
 // awaitIdle waits until nothing runs on a node. It tolerates a mesh that does not answer
 // for a while, as during an election.
-func awaitIdle(c *app.Call, n api.Node, timeout time.Duration) (api.Node, error) {
+func awaitIdle(c *app.Call, n api.Node, who string, timeout time.Duration) (api.Node, error) {
 	ctx := c.Ctx
 	if timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, timeout)
 		defer cancel()
 	}
-	who := n.ID + " (" + format.Clean(n.Name) + ")"
 	shown, still, silent := "", 0, false
-	tick := time.NewTicker(drainPoll)
-	defer tick.Stop()
 	for n.Running > 0 {
 		line := fmt.Sprintf("%s is draining: %s still running", who, human.Plural(n.Running, "attempt"))
 		switch {
@@ -109,11 +92,8 @@ func awaitIdle(c *app.Call, n api.Node, timeout time.Duration) (api.Node, error)
 			fmt.Fprintln(c.Err, line)
 			shown, still = line, 0
 		}
-		select {
-		case <-ctx.Done():
-			return n, waitEnded(c, ctx, who, n)
-		case <-tick.C:
-			still++
+		if still++; wait.Sleep(ctx, drainPoll) != nil {
+			return n, waitEnded(ctx, who, n)
 		}
 		next, err := c.Mesh.Node(ctx, n.ID)
 		silent = err != nil && app.IsUnreachable(err)
@@ -121,7 +101,7 @@ func awaitIdle(c *app.Call, n api.Node, timeout time.Duration) (api.Node, error)
 		case err == nil:
 			n = next
 		case ctx.Err() != nil:
-			return n, waitEnded(c, ctx, who, n)
+			return n, waitEnded(ctx, who, n)
 		case !silent:
 			return n, err
 		}
@@ -133,7 +113,7 @@ func awaitIdle(c *app.Call, n api.Node, timeout time.Duration) (api.Node, error)
 }
 
 // waitEnded returns the error for a wait that ended early. The node keeps draining.
-func waitEnded(c *app.Call, ctx context.Context, who string, n api.Node) error {
+func waitEnded(ctx context.Context, who string, n api.Node) error {
 	left := human.Plural(n.Running, "attempt")
 	undo := "to stop draining, run `tunemesh node drain " + n.ID + " --undo`"
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {

@@ -1,10 +1,12 @@
 package nodes
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -34,7 +36,6 @@ func nodeList(a *app.App) *cobra.Command {
 		Long:  "List the nodes and their capabilities.\nWith --json: an array of api.Node.",
 		Example: `  tunemesh node list
   tunemesh node list --json | jq '.[] | select(.status == "alive") | .name'`,
-		Args: app.NoArgs,
 		RunE: a.Online(func(c *app.Call) error {
 			list, err := c.Mesh.Nodes(c.Ctx)
 			return app.Listing[api.Node]{
@@ -48,12 +49,7 @@ func nodeList(a *app.App) *cobra.Command {
 	}
 }
 
-func seen(c *app.Call, n api.Node) string {
-	if n.LastSeen == nil {
-		return "-"
-	}
-	return human.Age(*n.LastSeen, c.Now())
-}
+func seen(c *app.Call, n api.Node) string { return c.Age(*cmp.Or(n.LastSeen, new(time.Time))) }
 
 // gpus formats GPUs as "2 x NVIDIA RTX 4090".
 func gpus(list []api.GPU) string {
@@ -88,34 +84,17 @@ func nodeShow(a *app.App) *cobra.Command {
 		Long:  "Show a node and its capabilities.\nWith --json: api.Node.",
 		Example: `  tunemesh node show node_5f0c2b9a7e31
   tunemesh node show ws-anna`,
-		Args:              app.ExactArgs("NODE"),
-		ValidArgsFunction: a.Complete(app.NodeIDs),
+		ValidArgsFunction: a.Complete(app.Nodes),
 		RunE: a.Online(func(c *app.Call) error {
-			n, err := findNode(c, c.Args[0])
-			if err != nil {
-				return err
-			}
-			if c.JSON {
-				return c.PrintJSON(n)
-			}
-			printNode(c, n)
-			return nil
-		}),
+			n, err := c.Mesh.Node(c.Ctx, c.Args[0])
+			return c.Result(n, err, func() { printNode(c, n) })
+		}, app.Nodes),
 	}
-}
-
-// findNode finds a node by its id, its name or a unique start of either.
-func findNode(c *app.Call, word string) (api.Node, error) {
-	id, err := c.Find(app.Nodes, word)
-	if err != nil {
-		return api.Node{}, err
-	}
-	return c.Mesh.Node(c.Ctx, id)
 }
 
 func printNode(c *app.Call, n api.Node) {
 	k := n.Capability
-	f := app.Facts{C: c}
+	f := c.Facts()
 	f.Add("Node", n.ID)
 	f.Add("Name", n.Name)
 	f.Add("Status", app.NodeStatus(n))
@@ -131,12 +110,8 @@ func printNode(c *app.Call, n api.Node) {
 	f.Add("CPU", strings.TrimSpace(fmt.Sprintf("%s  %s", human.Plural(k.CPU.Cores, "core"), k.CPU.Model)))
 	f.Add("CPU features", strings.Join(k.CPU.Features, " "))
 	f.Add("Memory", human.Memory(k.MemoryBytes))
-	if k.DiskBytes > 0 {
-		f.Add("Disk free", human.Bytes(k.DiskBytes))
-	}
-	if len(k.GPUs) == 0 {
-		f.Add("GPUs", "none")
-	}
+	f.AddIf(k.DiskBytes > 0, "Disk free", human.Bytes(k.DiskBytes))
+	f.AddIf(len(k.GPUs) == 0, "GPUs", "none")
 	for _, g := range k.GPUs {
 		f.Add(fmt.Sprintf("GPU %d", g.Index), gpuText(g))
 	}
@@ -168,10 +143,7 @@ func gpuText(g api.GPU) string {
 
 func engineText(e api.Engine) string {
 	if !e.Available {
-		if e.Reason == "" {
-			return "not available"
-		}
-		return "not available: " + e.Reason
+		return strings.TrimSuffix("not available: "+e.Reason, ": ")
 	}
 	text := "available"
 	if len(e.Devices) > 0 {

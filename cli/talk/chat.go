@@ -1,15 +1,12 @@
 package talk
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/disk"
@@ -40,18 +37,8 @@ With --json: an object for each answer.`,
 		Example: `  tunemesh chat job_01JDCK3V5W8M2N4P6Q7R8S9T0V --base
   tunemesh chat smollm2 --system "Answer in one sentence." --temperature 0.7
   tunemesh chat ./tuned/adapter "My printer does not answer"`,
-		Args: func(c *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return app.Usage(c, "missing JOB, MODEL or FOLDER")
-			}
-			return app.Surplus(c, args, 2)
-		},
-		ValidArgsFunction: a.Complete(func(ctx context.Context, m *client.Client, args []string) ([]string, error) {
-			models, err1 := app.ModelNames(ctx, m, args)
-			jobs, err2 := app.JobIDs(ctx, m, args)
-			return append(jobs, models...), errors.Join(err1, err2)
-		}),
-		RunE: a.Offline(func(c *app.Call) error { return runChat(c, f) }),
+		ValidArgsFunction: a.Complete(app.JobsAndModels),
+		RunE:              a.Offline(func(c *app.Call) error { return runChat(c, f) }),
 	}
 	flags := c.Flags()
 	flags.BoolVar(&f.withBase, "base", false, "also show the answers of the base model")

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"os/signal"
 	"strings"
 	"syscall"
@@ -51,7 +52,7 @@ func (t *conversation) run(name string) error {
 		if t.models[0].SingleQuestions() {
 			text += " The model was trained on single questions, so it does not see earlier ones."
 		}
-		fmt.Fprintln(t.c.Err, format.Indent("", format.Clean(name)+" is ready. "+text, t.c.ScreenOf(t.c.Err).Width))
+		t.c.Remark("", format.Clean(name)+" is ready. "+text)
 	}
 	for {
 		line, err := in.read(ctx)
@@ -68,7 +69,7 @@ func (t *conversation) run(name string) error {
 			t.clear()
 			continue
 		}
-		answering, done := interruptible(ctx)
+		answering, done := signal.NotifyContext(ctx, os.Interrupt)
 		err = t.ask(answering, line)
 		stopped := answering.Err() != nil
 		done()

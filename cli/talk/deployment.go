@@ -2,7 +2,6 @@ package talk
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -11,7 +10,6 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/table"
-	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 func DeploymentCommand(a *app.App) *cobra.Command {
@@ -37,7 +35,7 @@ func deploymentCreate(a *app.App) *cobra.Command {
 With --json: api.Deployment.`,
 		Example: `  tunemesh deployment create tunemesh-mini
   tunemesh deployment create job_01JDCK3V5W8M2N4P6Q7R8S9T0V --with-base`,
-		Args: app.ExactArgs("JOB or MODEL"), ValidArgsFunction: a.Complete(app.JobIDsIn(api.JobSucceeded)),
+		ValidArgsFunction: a.Complete(app.JobsIn(api.JobSucceeded)),
 		RunE: a.Online(func(c *app.Call) error {
 			if spec.Model = c.Args[0]; !isModel(c, spec.Model) {
 				id, err := c.Find(app.Jobs, spec.Model)
@@ -47,14 +45,7 @@ With --json: api.Deployment.`,
 				spec.Model = id
 			}
 			d, err := c.Mesh.CreateDeployment(c.Ctx, spec)
-			if err != nil {
-				return err
-			}
-			if c.JSON {
-				return c.PrintJSON(d)
-			}
-			fmt.Fprintf(c.Out, "Deployment %s is %s.\nAsk it: tunemesh deployment ask %s \"...\"\n", d.ID, d.State, d.ID)
-			return nil
+			return c.Say(d, err, "Deployment %s is %s.\nAsk it: tunemesh deployment ask %s \"...\"", d.ID, d.State, d.ID)
 		}),
 	}
 	c.Flags().BoolVar(&spec.WithBase, "with-base", false, "also serve the base model, to compare them")
@@ -74,14 +65,13 @@ func deploymentList(a *app.App) *cobra.Command {
 		Short:   "List the deployments, newest first",
 		Long:    "List the deployments, newest first.\nWith --json: an array of api.Deployment.",
 		Example: `  tunemesh deployment list`,
-		Args:    app.NoArgs,
 		RunE: a.Online(func(c *app.Call) error {
 			list, err := c.Mesh.Deployments(c.Ctx)
 			return app.Listing[api.Deployment]{
 				Empty:   "No deployments. Create one with: tunemesh deployment create MODEL",
 				Columns: []table.Column{{Title: "ID"}, {Title: "MODELS", Shrink: 12}, {Title: "STATE", Paint: c.Screen.Style.State}, {Title: "REASON", Shrink: 12}, {Title: "AGE", Right: true}},
 				Row: func(d api.Deployment) []string {
-					return []string{d.ID, strings.Join(d.Models, ", "), string(d.State), d.Reason, human.Age(d.CreatedAt, c.Now())}
+					return []string{d.ID, strings.Join(d.Models, ", "), string(d.State), d.Reason, c.Age(d.CreatedAt)}
 				},
 			}.Print(c, list, err)
 		}),
@@ -97,7 +87,6 @@ func deploymentAsk(a *app.App) *cobra.Command {
 With --json: api.ChatCompletion, with the whole answer.`,
 		Example: `  tunemesh deployment ask job_01JDCK8Z3T5B7C9D1E2F3G4H5J "My printer does not answer"
   tunemesh deployment ask job_01JDCK8Z3T5B7C9D1E2F3G4H5J "It does not print" --model tunemesh-mini`,
-		Args: app.ExactArgs("DEPLOYMENT", "TEXT"),
 		RunE: a.Online(func(c *app.Call) error {
 			r.Messages = []api.ChatMessage{{Role: "user", Content: c.Args[1]}}
 			var whole strings.Builder
@@ -136,17 +125,9 @@ func deploymentDelete(a *app.App) *cobra.Command {
 		Short:   "Stop a deployment",
 		Long:    "Stop a deployment and free its memory.\nWith --json: api.Deployment.",
 		Example: `  tunemesh deployment delete job_01JDCK8Z3T5B7C9D1E2F3G4H5J`,
-		Args:    app.ExactArgs("DEPLOYMENT"),
 		RunE: a.Online(func(c *app.Call) error {
 			d, err := c.Mesh.DeleteDeployment(c.Ctx, c.Args[0])
-			if err != nil {
-				return err
-			}
-			if c.JSON {
-				return c.PrintJSON(d)
-			}
-			fmt.Fprintf(c.Out, "Deployment %s is %s.\n", d.ID, cmp.Or(d.State, api.DeploymentStopped))
-			return nil
+			return c.Say(d, err, "Deployment %s is %s.", d.ID, cmp.Or(d.State, api.DeploymentStopped))
 		}),
 	}
 }

@@ -2,6 +2,7 @@ package talk
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -14,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/disk"
 )
@@ -61,20 +63,21 @@ func findModel(c *app.Call, word string, f disk.CacheFlags) (app.LocalModel, err
 	if err := c.Dial(); err != nil {
 		return app.LocalModel{}, err
 	}
+	unknown := app.Refused(modelHint, "no job or model is named %s", app.Clip(word))
 	name, err := c.Find(app.JobsAndModels, word)
-	if app.IsNotFound(err) {
-		return app.LocalModel{}, &app.Error{Code: app.ExitRefused, Title: "no job or model is named " + app.Clip(word), Hint: modelHint}
+	if client.IsNotFound(err) {
+		return app.LocalModel{}, unknown
 	}
 	if err != nil {
 		return app.LocalModel{}, err
 	}
 	dir, err := cachedModel(c, name, f)
-	if err == nil || !app.IsNotFound(err) {
+	if err == nil || !client.IsNotFound(err) {
 		return app.LocalModel{Name: name, Base: dir}, err
 	}
 	job, err := c.Mesh.Job(c.Ctx, name)
-	if app.IsNotFound(err) {
-		return app.LocalModel{}, &app.Error{Code: app.ExitRefused, Title: "no job or model is named " + app.Clip(word), Hint: modelHint}
+	if client.IsNotFound(err) {
+		return app.LocalModel{}, unknown
 	}
 	if err != nil {
 		return app.LocalModel{}, err
@@ -111,7 +114,7 @@ func modelInFolder(c *app.Call, dir string, f disk.CacheFlags) (app.LocalModel, 
 		return m, err
 	}
 	m.Base, err = cachedModel(c, base, f)
-	if app.IsNotFound(err) {
+	if client.IsNotFound(err) {
 		return m, &app.Error{Code: app.ExitRefused, Title: "the mesh has no base model " + app.Clip(base) + " for the adapter", Hint: "choose a folder or another name with --model"}
 	}
 	return m, err
@@ -119,10 +122,7 @@ func modelInFolder(c *app.Call, dir string, f disk.CacheFlags) (app.LocalModel, 
 
 // modelOfJob downloads the tuned model of a job, and the base model.
 func modelOfJob(c *app.Call, job api.JobDetail, f disk.CacheFlags) (app.LocalModel, error) {
-	m := app.LocalModel{Name: job.ID}
-	if job.Name != "" {
-		m.Name = job.Name
-	}
+	m := app.LocalModel{Name: cmp.Or(job.Name, job.ID)}
 	all, err := c.Mesh.Artifacts(c.Ctx, job.ID)
 	if err != nil {
 		return m, err
@@ -147,7 +147,7 @@ func modelOfJob(c *app.Call, job api.JobDetail, f disk.CacheFlags) (app.LocalMod
 		if err := checkBase(c, job, all); err != nil {
 			return m, err
 		}
-		if m.Base, err = cachedModel(c, job.Model, f); app.IsNotFound(err) {
+		if m.Base, err = cachedModel(c, job.Model, f); client.IsNotFound(err) {
 			return m, &app.Error{Code: app.ExitRefused, Title: fmt.Sprintf("the mesh no longer has %s, the base model of job %s", app.Clip(job.Model), job.ID), Hint: mergedHint(job)}
 		}
 		return m, err

@@ -7,18 +7,12 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"strings"
 
 	"golang.org/x/term"
 
 	"github.com/tunemesh/tunemesh/cli/app"
 )
-
-// interruptible returns a context that ends with Ctrl-C.
-func interruptible(ctx context.Context) (context.Context, context.CancelFunc) {
-	return signal.NotifyContext(ctx, os.Interrupt)
-}
 
 // input reads questions: lines from a terminal with editing and history, or plain lines.
 type input struct {

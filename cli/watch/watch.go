@@ -14,6 +14,7 @@ import (
 	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/view"
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 // Options configures Watch. Only Out is required.
@@ -200,10 +201,8 @@ func (w *watcher) follow(ctx context.Context, in feeds) {
 				return
 			}
 		}
-		select { // continue: the job may be resumed, or the client stopped retrying
-		case <-ctx.Done():
+		if wait.Sleep(ctx, w.o.Poll) != nil { // continue: the job may be resumed, or the client stopped retrying
 			return
-		case <-time.After(w.o.Poll):
 		}
 	}
 }
