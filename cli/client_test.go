@@ -112,8 +112,8 @@ func TestAnUnreachableServerIsReported(t *testing.T) {
 		want string
 	}{
 		"nothing known":   {map[string]string{}, []string{"job", "list"}, app.ExitUnreachable, "tunemesh dev"},
-		"nobody there":    {map[string]string{"TUNEMESH_SERVER": url}, []string{"job", "list"}, app.ExitUnreachable, "no server answers at " + url},
-		"by flag":         {map[string]string{}, []string{"node", "list", "--server", url + "," + url}, app.ExitUnreachable, "no server answers at"},
+		"nobody there":    {map[string]string{"TUNEMESH_SERVER": url}, []string{"job", "list"}, app.ExitUnreachable, "no server responds at " + url},
+		"by flag":         {map[string]string{}, []string{"node", "list", "--server", url + "," + url}, app.ExitUnreachable, "no server responds at"},
 		"no address":      {map[string]string{}, []string{"job", "list", "--server", "localhost:8440"}, app.ExitUsage, "http://HOST:PORT"},
 		"no such host":    {map[string]string{}, []string{"job", "list", "--server", "http://mesh.invalid"}, app.ExitUnreachable, "mesh.invalid"},
 		"version is fine": {map[string]string{"TUNEMESH_SERVER": url}, []string{"version"}, 0, ""},

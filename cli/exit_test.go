@@ -59,8 +59,8 @@ func TestLocalErrorsAreNotReportedAsNetworkErrors(t *testing.T) {
 		"a file cut off":        {fmt.Errorf("the log: %w", io.ErrUnexpectedEOF), app.ExitInternal, "the log: unexpected EOF"},
 		"a time that is over":   {fmt.Errorf("no leader: %w", context.DeadlineExceeded), app.ExitInternal, "no leader"},
 		"a connection cut off":  {&client.CallError{What: "GET /api/v1/jobs", Err: io.ErrUnexpectedEOF}, app.ExitUnreachable, "lost the connection to the server"},
-		"no answer in time":     {&client.CallError{What: "GET /api/v1/jobs", Err: context.DeadlineExceeded}, app.ExitUnreachable, "did not answer in time"},
-		"nobody there":          {&client.CallError{What: "GET /api/v1/jobs", Err: &url.Error{Op: "Get", URL: "http://mesh.test/v1", Err: &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}}}, app.ExitUnreachable, "no server answers at http://mesh.test"},
+		"no answer in time":     {&client.CallError{What: "GET /api/v1/jobs", Err: context.DeadlineExceeded}, app.ExitUnreachable, "did not respond in time"},
+		"nobody there":          {&client.CallError{What: "GET /api/v1/jobs", Err: &url.Error{Op: "Get", URL: "http://mesh.test/v1", Err: &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}}}, app.ExitUnreachable, "no server responds at http://mesh.test"},
 		"no way there":          {&net.OpError{Op: "dial", Err: syscall.EHOSTUNREACH}, app.ExitUnreachable, "the server cannot be reached"},
 		"an answer of nonsense": {&client.CallError{What: "GET /api/v1/jobs", Err: errors.New("decode response: invalid character")}, app.ExitInternal, "decode response"},
 	} {
@@ -143,6 +143,29 @@ func TestANegativeNumberIsRefused(t *testing.T) {
 	} {
 		if r := (cmdline{t: t, mesh: demoMesh()}).run(args...); r.code != app.ExitUsage || !strings.Contains(r.err, "-") || r.out != "" {
 			t.Errorf("%v: exit code %d, %s", args, r.code, r.err)
+		}
+	}
+}
+
+func TestTheUsageLineDecidesTheNumberOfArguments(t *testing.T) {
+	for _, c := range []struct{ use, args, want string }{
+		{"list", "a", `unexpected argument "a"`},
+		{"add WORKSPACE USER", "", "missing WORKSPACE and USER"},
+		{"get NAME [FOLDER]", "a", ""},
+		{"delete JOB [NAME,...]", "a b c", `unexpected argument "c"`},
+		{"diff JOB JOB...", "", "missing JOB"},
+		{"diff JOB JOB...", "a b c", ""},
+		{"upload FILE|-", "", "missing FILE"},
+		{"chat JOB|MODEL|FOLDER", "", "missing JOB, MODEL or FOLDER"},
+		{"submit --dataset FILE", "a", `unexpected argument "a"`},
+		{"rerun JOB [--set KEY=VALUE]...", "a b", `unexpected argument "b"`},
+	} {
+		got := ""
+		if err := app.ArgsOf(c.use)(&cobra.Command{}, strings.Fields(c.args)); err != nil {
+			got = err.Error()
+		}
+		if got != c.want {
+			t.Errorf("%s with %q: got %q, want %q", c.use, c.args, got, c.want)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package cli_test
 
 import (
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -47,5 +48,29 @@ func TestAModelStaysInItsFolder(t *testing.T) {
 	m.objects = map[string][]api.Artifact{"files of tunemesh-mini": stored(m, "../config.json")}
 	if r := (cmdline{t: t, mesh: m}).run("model", "get", "tune", filepath.Join(dir, "mini")); r.code != app.ExitRefused || tree(t, dir) != "" {
 		t.Errorf("exit code %d, %s, files %s", r.code, r.err, tree(t, dir))
+	}
+}
+
+// Two commands that downloaded the same model once broke each other: one renamed the folder that the other wrote to.
+func TestTwoCommandsDownloadTheSameModel(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "mini")
+	slow, fast := demoMesh(), demoMesh()
+	for _, m := range []*fakeMesh{slow, fast} {
+		m.objects = map[string][]api.Artifact{"files of tunemesh-mini": stored(m, "config.json", "model.safetensors", "tokenizer.json")}
+	}
+	get := func(m *fakeMesh) {
+		if r := (cmdline{t: t, mesh: m}).run("model", "get", "tune", dir); r.code != 0 {
+			t.Errorf("exit code %d, %s", r.code, r.err)
+		}
+	}
+	slow.own = routes{"GET /store": func(r *http.Request) any {
+		if r.FormValue("name") == "model.safetensors" {
+			get(fast)
+		}
+		return strings.NewReader(r.FormValue("name"))
+	}}
+	get(slow)
+	if got := tree(t, filepath.Dir(dir)); got != "mini/config.json mini/model.safetensors mini/tokenizer.json" {
+		t.Errorf("files: %s", got)
 	}
 }

@@ -160,3 +160,17 @@ func TestResumingARunningJobSaysSo(t *testing.T) {
 		t.Errorf("exit code %d, %s%s", r.code, r.out, r.err)
 	}
 }
+
+func TestAWrongKindOfNameGetsAHint(t *testing.T) {
+	m := demoMesh()
+	m.own = routes{"GET /api/v1/tokens": []api.Token{{ID: "q7f3k2m5x4ab", Name: "nightly"}}}
+	for want, args := range map[string][]string{
+		"tunemesh token revoke q7f3k2m5x4ab": {"token", "revoke", "nightly"},
+		"tunemesh token list":                {"token", "revoke", "weekly"},
+		"tunemesh dataset preview FILE":      {"dataset", "check", file(t, "local.csv", "a,b")},
+	} {
+		if r := (cmdline{t: t, mesh: m}).run(args...); r.code != app.ExitRefused || !strings.Contains(r.err, want) {
+			t.Errorf("%v: exit code %d, %s", args, r.code, r.err)
+		}
+	}
+}

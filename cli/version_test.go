@@ -19,7 +19,7 @@ func TestVersionAsksEveryServer(t *testing.T) {
 		return api.Version{Version: "of-http://" + r.Host, Protocol: 1}
 	}}}}
 	r := l.run("version", "--server", "http://a,http://down,http://c")
-	for _, want := range []string{"of-http://a", "no server answers at http://down", "of-http://c"} {
+	for _, want := range []string{"of-http://a", "no server responds at http://down", "of-http://c"} {
 		if !strings.Contains(r.out, want) {
 			t.Errorf("lacks %q:\n%s", want, r.out)
 		}

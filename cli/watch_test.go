@@ -97,7 +97,7 @@ func TestWatchWaitsForServersThatGoAway(t *testing.T) {
 	if err != nil || job.State != api.JobSucceeded {
 		t.Fatalf("%v, %v", job.State, err)
 	}
-	if got := out.String(); strings.Count(got, "no server answers at http://mesh.test; retrying") != 1 || strings.Count(got, "the server is reachable again") != 1 {
+	if got := out.String(); strings.Count(got, "no server responds at http://mesh.test; retrying") != 1 || strings.Count(got, "the server is reachable again") != 1 {
 		t.Errorf("got:\n%s", got)
 	}
 }

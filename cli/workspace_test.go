@@ -32,7 +32,7 @@ func workspaceRoutes() routes {
 }
 
 func TestSizesOfAQuota(t *testing.T) {
-	for size, want := range map[string]string{"500GB": "500 GB", "1.5 TB": "1.5 TB", "2GiB": "2.1 GB", "0": "", "12": "12 B", "many": "invalid", "5XB": "invalid", "-1GB": "invalid", "": "invalid"} {
+	for size, want := range map[string]string{"500GB": "500 GB", "1.5 TB": "1.5 TB", "2GiB": "2.1 GB", "0": "", "12": "12 B", "many": "invalid", "5XB": "invalid", "1,5TB": "invalid", "-1GB": "invalid", "": "invalid"} {
 		r := cmdline{t: t, mesh: demoMesh()}.run("workspace", "quota", "vision", "--storage", size)
 		switch {
 		case want == "invalid" && r.code != app.ExitUsage:

@@ -32,7 +32,7 @@ func (e *ProxyError) Error() string {
 	if e.Status != "" {
 		return fmt.Sprintf("the proxy %s refuses to connect to %s: %s", e.Proxy, e.Server, e.Status)
 	}
-	return fmt.Sprintf("the proxy %s does not answer", e.Proxy)
+	return fmt.Sprintf("the proxy %s does not respond", e.Proxy)
 }
 
 func (e *ProxyError) Unwrap() error { return e.Err }

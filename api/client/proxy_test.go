@@ -77,7 +77,7 @@ func TestTheVariableThatSetTheProxyIsNamed(t *testing.T) {
 		{"HTTP_PROXY=" + denies.URL + " no_proxy=.invalid", "http://mesh.invalid:7700", "no_proxy excludes this server from the proxy in HTTP_PROXY"},
 		{"HTTP_PROXY=" + denies.URL, "http://mesh.example:7700", "because of the environment variable HTTP_PROXY; to connect directly, add mesh.example to NO_PROXY"},
 		{"https_proxy=" + denies.URL, "https://10.0.0.5:7700", "refuses to connect to 10.0.0.5:7700: 403 Forbidden requests to this server go through " + denies.URL + " because of the environment variable https_proxy"},
-		{"http_proxy=" + dead, "http://mesh.example:7700", "the proxy " + dead + " does not answer"},
+		{"http_proxy=" + dead, "http://mesh.example:7700", "the proxy " + dead + " does not respond"},
 	} {
 		child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
 		child.Env = append(strings.Fields(c.env), "PROXY_TEST_SERVER="+c.server)

@@ -89,6 +89,7 @@ func trust(c *app.Call, target app.Context, fingerprint string) ([]byte, error) 
 	return ca, nil
 }
 
+// LogoutCommand returns `tunemesh logout`.
 func LogoutCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "logout [SERVER]",

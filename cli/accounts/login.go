@@ -16,6 +16,7 @@ type loginFlags struct {
 	provider  bool
 }
 
+// LoginCommand returns `tunemesh login`.
 func LoginCommand(a *app.App) *cobra.Command {
 	var f loginFlags
 	c := &cobra.Command{
@@ -34,7 +35,7 @@ The login is saved in tunemesh/context.json under $XDG_CONFIG_HOME (default
 
 Logins for other meshes are kept. --server selects one of them for a single command;
 log in to its server again to use it by default. The other servers of a cluster are
-saved too, and used when the first does not answer.
+saved too, and used when the first does not respond.
 
 With --json: {"server", "path"}.`,
 		Example: `  tunemesh login https://mesh.example.org
@@ -89,11 +90,11 @@ func logIn(c *app.Call, f loginFlags) error {
 	if err := app.SaveContext(path, target); err != nil {
 		return err
 	}
-	err := saveMark(path, target.Servers(), mark)
+	err = saveMark(path, target.Servers(), mark)
 	return c.Result(map[string]string{"server": target.Server, "path": path}, err, func() {
 		c.Printf("Logged in to %s%s. Saved in %s.\n", target.Servers()[0], loggedInAs(c), path)
 		if len(others) > 0 {
-			c.Printf("If it does not answer, commands use %s.\n", strings.Join(others, " or "))
+			c.Printf("If it does not respond, commands use %s.\n", strings.Join(others, " or "))
 		}
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/tunemesh/tunemesh/cli/app"
 )
 
+// OpenCommand returns `tunemesh open`.
 func OpenCommand(a *app.App) *cobra.Command {
 	var printOnly bool
 	c := &cobra.Command{

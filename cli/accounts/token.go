@@ -21,11 +21,12 @@ import (
 	"github.com/tunemesh/tunemesh/internal/human"
 )
 
+// TokenCommand returns `tunemesh token`.
 func TokenCommand(a *app.App) *cobra.Command {
 	group := &cobra.Command{
 		Use: "token", Aliases: []string{"tokens"},
 		Short: "Create, list and revoke tokens",
-		Long: `Tokens authenticate machines and people. The role says what a token is for:
+		Long: `Tokens authenticate nodes, servers and people. The role says what a token is for:
 
   node                  join a machine that runs stages
   server                join a server of the control plane
@@ -99,7 +100,7 @@ With --json: api.TokenReply, with the printed command as "command".`,
 	f.StringVar(&r.Workspace, "workspace", "", "`name` of the only workspace for a token of the role user or viewer (default: all your workspaces; with --program the workspace default)")
 	f.StringVar(&r.TTL, "ttl", "", "lifetime, such as 24h, or never (default: 24h for node and server, never for others)")
 	f.BoolVar(&r.Program, "program", false, "the token belongs to a program and not to your account; for admins")
-	app.NaturalVar(c, &r.MaxUses, "uses", 0, "how many machines can join with the token; 0 for any number")
+	app.NaturalVar(c, &r.MaxUses, "uses", 0, "how many nodes or servers can join with the token; 0 for any number")
 	f.BoolVar(&r.Unlimited, "unlimited", false, "exempt the token from the rate limits, for a program that sends many requests")
 	app.Choices(c, "role", "node", "server", "metrics", "viewer", "user", "admin")
 	return c

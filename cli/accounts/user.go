@@ -14,11 +14,12 @@ import (
 	"github.com/tunemesh/tunemesh/cli/table"
 )
 
+// UserCommand returns `tunemesh user`.
 func UserCommand(a *app.App) *cobra.Command {
 	group := &cobra.Command{
 		Use: "user", Aliases: []string{"users"},
 		Short: "Invite people and manage their accounts",
-		Long: `Each person has an account. Admins invite them, and manage the mesh. Programs and machines use
+		Long: `Each person has an account. Admins invite them, and manage the mesh. Programs and nodes use
 tokens instead; see "tunemesh token".`,
 		Example: `  tunemesh user invite anna@example.org
   tunemesh user list`,

@@ -15,6 +15,7 @@ import (
 	"github.com/tunemesh/tunemesh/internal/human"
 )
 
+// WorkspaceCommand returns `tunemesh workspace`.
 func WorkspaceCommand(a *app.App) *cobra.Command {
 	group := &cobra.Command{
 		Use: "workspace", Aliases: []string{"workspaces"},

@@ -146,7 +146,7 @@ func Applied(c *app.Call, job api.JobDetail, number int) (api.JobDetail, error) 
 	return job, err
 }
 
-// Expected describes the expected duration of a training and how sure it is.
+// Expected describes the expected duration of a training run and how sure it is.
 func Expected(t api.PlanTime) string {
 	span := func(seconds float64) string { return human.Duration(time.Duration(seconds * float64(time.Second))) }
 	cost := ""

@@ -15,12 +15,13 @@ import (
 	"github.com/tunemesh/tunemesh/internal/human"
 )
 
+// Command returns `tunemesh ai`.
 func Command(a *app.App) *cobra.Command {
 	group := &cobra.Command{
 		Use: "ai", Aliases: []string{"assistant"}, SuggestFor: []string{"help-me", "advice", "advise", "explain", "why"},
 		Short: "Ask the assistant about data, settings, curves and errors",
 		Long: `Ask the assistant: which task some data are for, which base model and settings fit,
-what the curve of a training means, and why something failed. Rules find the
+what the curve of a training run means, and why something failed. Rules find the
 answers; nothing has to be installed.`,
 		Example: `  tunemesh ai detect tickets.csv
   tunemesh ai suggest tickets.csv
@@ -103,8 +104,8 @@ func aiSuggest(a *app.App) *cobra.Command {
 		Use:   "suggest FILE|DATASET",
 		Short: "Suggest a base model and settings",
 		Long: `Suggest a base model and settings for some data: from their amount and kind, the
-machines of the mesh, and earlier jobs on the same data. The answer says what the
-training would cost, and what other models would give up or gain. To submit a job
+nodes of the mesh, and earlier jobs on the same data. The answer says what the
+training run would cost, and what other models would give up or gain. To submit a job
 with these settings, add --suggested to job submit. With --json: api.ConfigAdvice.`,
 		Example: `  tunemesh ai suggest tickets.csv
   tunemesh ai suggest ds_3f2a9c41d07b8e65 --max-minutes 120
@@ -119,14 +120,14 @@ with these settings, add --suggested to job submit. With --json: api.ConfigAdvic
 			return c.Result(advice, err, func() { printSuggestion(c, advice) })
 		}),
 	}
-	app.NaturalVar(c, &minutes, "max-minutes", minutes, "how long the training may take")
+	app.NaturalVar(c, &minutes, "max-minutes", minutes, "how long the training run may take")
 	s.Define(a, c, "set", "task", "model")
 	c.Flags().Lookup("set").Usage = "setting that is decided, as `KEY=VALUE`; can be repeated"
 	c.Flags().Lookup("model").Usage += ", if it is decided"
 	return c
 }
 
-// suggest asks for the settings of a job. A file is read here and not uploaded.
+// suggest requests the settings of a job. A file is read here and not uploaded.
 func suggest(c *app.Call, spec api.JobSpec, minutes int) (api.ConfigAdvice, error) {
 	if err := c.Dial(); err != nil {
 		return api.ConfigAdvice{}, err
@@ -179,10 +180,10 @@ func printSuggestion(c *app.Call, a api.ConfigAdvice) {
 func aiExplain(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "explain JOB",
-		Short: "Explain the curve of a training",
-		Long: `Explain the loss of a training: whether the model has learned enough, too little or
-the rows by heart, whether the learning rate is too high, and how it compares with
-the run before on the same data. With --json: api.Advice.`,
+		Short: "Explain the curve of a training run",
+		Long: `Explain the loss of a training run: whether the model has learned enough or too little,
+whether it has memorized the rows, whether the learning rate is too high, and how it compares
+with the previous job on the same data. With --json: api.Advice.`,
 		Example:           "  tunemesh ai explain nightly",
 		ValidArgsFunction: a.Complete(app.Jobs),
 		RunE: a.Online(func(c *app.Call) error {

@@ -17,13 +17,14 @@ import (
 	"github.com/tunemesh/tunemesh/cli/jobconfig"
 )
 
+// MCPCommand returns `tunemesh mcp`.
 func MCPCommand(a *app.App) *cobra.Command {
 	changes := false
 	c := &cobra.Command{
 		Use:   "mcp",
 		Short: "Let other assistants look at the mesh (MCP server)",
 		Long: `Run an MCP server on standard input and output. Programs such as Claude Desktop or
-an editor start it and can then look at jobs, data, models and machines, and ask the
+an editor start it and can then look at jobs, data, models and nodes, and ask the
 assistant.
 
 It only reads. With --allow-changes, it can also submit and cancel jobs, but each
@@ -66,7 +67,7 @@ type (
 	}
 	oneDataset struct {
 		Dataset    string `json:"dataset" jsonschema:"id or name of the dataset"`
-		MaxMinutes int    `json:"max_minutes,omitempty" jsonschema:"how long a training may take"`
+		MaxMinutes int    `json:"max_minutes,omitempty" jsonschema:"how long a training run may take"`
 	}
 	newJob struct {
 		Dataset string         `json:"dataset" jsonschema:"id or name of the dataset"`
@@ -93,7 +94,7 @@ func mcpServer(c *app.Call, changes bool) *mcp.Server {
 	})
 	read(s, "list_datasets", "List the datasets", func(ctx context.Context, _ nothing) (any, error) { return c.Mesh.Datasets(ctx) })
 	read(s, "list_models", "List the base models", func(ctx context.Context, _ nothing) (any, error) { return c.Mesh.Models(ctx) })
-	read(s, "list_nodes", "List the machines with their hardware and load", func(ctx context.Context, _ nothing) (any, error) { return c.Mesh.Nodes(ctx) })
+	read(s, "list_nodes", "List the nodes with their hardware and load", func(ctx context.Context, _ nothing) (any, error) { return c.Mesh.Nodes(ctx) })
 	read(s, "detect_task", "Find the task that a dataset is for, and problems in its rows", func(ctx context.Context, in oneDataset) (any, error) {
 		return about(app.Datasets, in.Dataset, func(id string) (any, error) { return c.Mesh.DetectTask(ctx, api.TaskRequest{DatasetID: id}) })
 	})

@@ -27,7 +27,7 @@ func TakeSuggestion(c *app.Call, spec *api.JobSpec) error {
 }
 
 // ShortAdvice says in one line if the assistant would choose other settings than the automatic ones. It
-// never delays or prevents a job for long: without an answer, it says nothing.
+// never delays or prevents a job for long: without a response, it says nothing.
 func ShortAdvice(c *app.Call, r api.ConfigRequest) {
 	advice, err := c.Mesh.SuggestConfig(c.Ctx, r)
 	if err != nil {

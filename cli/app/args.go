@@ -39,7 +39,7 @@ func between(required []string, most int) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		switch {
 		case len(args) < len(required):
-			return Usage(c, "missing %s", strings.Join(required[len(args):], " and "))
+			return Usage(c, "missing %s", strings.Join(slices.Compact(slices.Clone(required[len(args):])), " and "))
 		case len(args) > most:
 			return Usage(c, "unexpected argument %q", Clip(args[most]))
 		}

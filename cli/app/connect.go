@@ -73,7 +73,7 @@ func (a *App) MeshFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&a.Token, "token", "", "access token; TUNEMESH_TOKEN keeps it out of the process list")
 }
 
-// Dial connects and checks once that a server answers, so that a user who forgot to
+// Dial connects and checks once that a server responds, so that a user who forgot to
 // start the mesh does not have to wait for the client's retries. It does nothing if it has connected before.
 func (c *Call) Dial() error {
 	if c.Mesh != nil {
@@ -88,7 +88,7 @@ func (c *Call) Dial() error {
 	defer cancel()
 	for range target.Servers() {
 		if err = c.Mesh.Ready(ctx); err == nil || !IsUnreachable(err) {
-			return nil // a server answers, even if it is not ready yet
+			return nil // a server responds, even if it is not ready yet
 		}
 	}
 	return err

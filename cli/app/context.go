@@ -105,7 +105,7 @@ func AddContext(path string, c Context) (Context, error) {
 }
 
 // LeaveContext makes the login of another local mesh the default when the one with this data folder
-// stops. Otherwise, commands would go on asking a mesh that is gone.
+// stops. Otherwise, commands would keep using a mesh that is gone.
 func LeaveContext(path, dev string) error {
 	saved, err := LoadLogins(path)
 	if err != nil || saved.Dev != dev || len(saved.Others) == 0 || saved.Others[0].Dev == "" {

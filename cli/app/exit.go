@@ -28,7 +28,7 @@ const (
 	ExitOK          = 0
 	ExitJobFailed   = 1   // the watched job failed or was cancelled
 	ExitUsage       = 2   // wrong command line, config, file or address
-	ExitUnreachable = 3   // no server answered
+	ExitUnreachable = 3   // no server responded
 	ExitRefused     = 4   // the server rejected the request: invalid, not found, forbidden, conflict
 	ExitInternal    = 5   // an error in the server, this program or this machine, such as a full disk
 	ExitInterrupted = 130 // Ctrl-C; jobs in the mesh keep running
@@ -66,7 +66,7 @@ func Invalid(hint, format string, args ...any) error {
 	return &Error{Code: ExitUsage, Title: fmt.Sprintf(format, args...), Hint: hint}
 }
 
-// Unreachable returns an error about a service that does not answer.
+// Unreachable returns an error about a service that does not respond.
 func Unreachable(hint, format string, args ...any) error {
 	return &Error{Code: ExitUnreachable, Title: fmt.Sprintf(format, args...), Hint: hint}
 }
@@ -118,7 +118,7 @@ func Explain(err error) *Error {
 	if errors.Is(err, context.Canceled) {
 		return &Error{Code: ExitInterrupted, Title: "interrupted"}
 	}
-	if f := explainMachine(err); f != nil {
+	if f := explainLocal(err); f != nil {
 		return f
 	}
 	if f := explainNetwork(err); f != nil {
@@ -189,9 +189,9 @@ func explainNetwork(err error) *Error {
 	case errors.As(err, &unknownCA), errors.As(err, &wrongHost):
 		f.Title, f.Hint = "the certificate of the server"+where+" is not trusted", "check the address, or set SSL_CERT_FILE to the certificates to trust"
 	case errors.Is(err, syscall.ECONNREFUSED):
-		f.Title = "no server answers" + where
+		f.Title = "no server responds" + where
 	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &ne) && ne.Timeout():
-		f.Title = "the server" + where + " did not answer in time"
+		f.Title = "the server" + where + " did not respond in time"
 	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
 		f.Title, f.Hint = "lost the connection to the server"+where, "check that the server is running, then try again"
 	case byURL && strings.Contains(ue.Err.Error(), "HTTP response to HTTPS"):
@@ -212,7 +212,7 @@ func explainNetwork(err error) *Error {
 // IsUnreachable reports whether err means that no server received the request.
 func IsUnreachable(err error) bool {
 	var p *api.Problem
-	return !errors.As(err, &p) && !errors.Is(err, context.Canceled) && explainMachine(err) == nil && explainNetwork(err) != nil
+	return !errors.As(err, &p) && !errors.Is(err, context.Canceled) && explainLocal(err) == nil && explainNetwork(err) != nil
 }
 
 // Clip shortens user input for a message.

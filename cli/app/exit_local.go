@@ -9,11 +9,11 @@ import (
 	"syscall"
 )
 
-// explainMachine describes an error of this machine: a full disk, a file, a listen
+// explainLocal describes an error of this machine: a full disk, a file, a listen
 // address. It returns nil for other errors. Call it before explainNetwork:
 // syscall.Errno has the methods of net.Error, so errors.As takes a disk error for a
 // network error.
-func explainMachine(err error) *Error {
+func explainLocal(err error) *Error {
 	var listen *net.OpError
 	var address *net.AddrError
 	switch {

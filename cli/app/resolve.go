@@ -84,7 +84,7 @@ func JobsIn(states ...api.JobState) Kind {
 	})
 }
 
-// JobsAndModels is what can answer questions: a base model, or a job with its tuned model.
+// JobsAndModels are what can answer questions: a base model, or a job with its tuned model.
 var JobsAndModels = Kind{what: "model", full: Jobs.full, list: func(c *Call) ([]Named, error) {
 	jobs, err := Jobs.list(c)
 	if err != nil {

@@ -227,7 +227,7 @@ func printSchedule(c *app.Call, s api.BackupStatus) error {
 
 func keepText(s api.BackupSchedule) string {
 	if s.KeepDays == 0 && s.KeepWeeks == 0 {
-		return "for ever"
+		return "forever"
 	}
 	text := "all of the last 24 hours"
 	if s.KeepDays > 0 {

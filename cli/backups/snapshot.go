@@ -22,6 +22,7 @@ import (
 	"github.com/tunemesh/tunemesh/internal/human"
 )
 
+// SnapshotCommand returns `tunemesh snapshot`.
 func SnapshotCommand(a *app.App) *cobra.Command {
 	group := &cobra.Command{
 		Use: "snapshot", Aliases: []string{"snapshots"},
@@ -147,7 +148,7 @@ func restoreSnapshot(c *app.Call, path string, force, yes bool) error {
 func restoreFrom(c *app.Call, f io.ReadSeeker, path string, force, yes bool) error {
 	// The client checks the file before it sends a request.
 	fault := func(err error) error {
-		if asked, ok := errors.AsType[*client.CallError](err); ok {
+		if _, ok := errors.AsType[*client.CallError](err); ok {
 			return err
 		}
 		return badSnapshot(path, err)

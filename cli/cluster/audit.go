@@ -18,6 +18,7 @@ import (
 	"github.com/tunemesh/tunemesh/internal/human"
 )
 
+// AuditCommand returns `tunemesh audit`.
 func AuditCommand(a *app.App) *cobra.Command {
 	group := &cobra.Command{
 		Use:   "audit",

@@ -18,6 +18,7 @@ import (
 	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
+// Command returns `tunemesh cluster`.
 func Command(a *app.App) *cobra.Command {
 	group := &cobra.Command{
 		Use:   "cluster",

@@ -16,6 +16,7 @@ import (
 	"github.com/tunemesh/tunemesh/internal/human"
 )
 
+// EventsCommand returns `tunemesh events`.
 func EventsCommand(a *app.App) *cobra.Command {
 	var topics []string
 	var q client.ChangeQuery

@@ -13,6 +13,7 @@ import (
 	"github.com/tunemesh/tunemesh/internal/human"
 )
 
+// GCCommand returns `tunemesh gc`.
 func GCCommand(a *app.App) *cobra.Command {
 	var dry, local bool
 	var flags disk.CacheFlags
@@ -89,6 +90,7 @@ func printGarbage(c *app.Call, g api.Garbage, again string) {
 	c.Printf("Removed %s, %s freed.\n", human.Plural(g.Files, "file"), human.Bytes(g.Bytes))
 }
 
+// StorageCommand returns `tunemesh storage`.
 func StorageCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "storage",

@@ -39,7 +39,7 @@ With --json: api.GossipKeyStatus.`,
 }
 
 // awaitKey waits until the key rotation is finished. It tolerates a mesh that does not
-// answer for a while, as during an election.
+// respond for a while, as during an election.
 func awaitKey(c *app.Call, s api.GossipKeyStatus) (api.GossipKeyStatus, error) {
 	said := ""
 	for !s.AtRest() {

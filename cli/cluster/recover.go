@@ -28,7 +28,7 @@ func clusterRecover(a *app.App) *cobra.Command {
 		Long: `When two of three servers, or three of five, have lost their disks, the remaining servers have no
 quorum and stop working. This command makes one surviving server the only voter of its cluster, with
 the state on its disk. Run it on that server's machine while the server is stopped. It refuses to
-run while another server of the cluster answers.
+run while another server of the cluster responds.
 
 ` + recoverRisk + `
 

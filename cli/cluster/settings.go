@@ -30,7 +30,7 @@ func clusterSettings(a *app.App) *cobra.Command {
 		Short: "Show or change the cluster's settings",
 		Long: `Show the cluster's settings. A setting given as a flag is changed.
 
-By default jobs are kept for ever. With --keep-days or --keep-jobs, the leader looks every hour for
+By default jobs are kept forever. With --keep-days or --keep-jobs, the leader looks every hour for
 ended jobs that exceed the limit, and deletes them with all their files. Running jobs do not count.
 "tunemesh gc --dry-run" lists what the settings will delete.
 
@@ -171,5 +171,5 @@ func describeRetention(r api.Retention) string {
 	case r.Jobs > 0:
 		return fmt.Sprintf("the newest %d that have ended", r.Jobs)
 	}
-	return "for ever"
+	return "forever"
 }

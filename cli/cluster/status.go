@@ -17,12 +17,13 @@ import (
 	"github.com/tunemesh/tunemesh/internal/human"
 )
 
+// StatusCommand returns `tunemesh status`.
 func StatusCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show how the mesh is doing and what needs attention",
 		Long: `Show the servers, nodes, queue, object store, event log and backups on one screen, and what needs
-attention: each problem with what to do about it. Any server can answer, so the command also works
+attention: each problem with what to do about it. Any server can respond, so the command also works
 while others are down.
 With --json: api.Status.`,
 		Example: `  tunemesh status
@@ -114,8 +115,8 @@ func queueLine(q api.QueueStatus, now time.Time) string {
 	return line
 }
 
-// answers summarizes what the servers say about a store.
-func answers(s api.Status, reason func(api.ServerStatus) string) string {
+// responses summarizes what the servers say about a store.
+func responses(s api.Status, reason func(api.ServerStatus) string) string {
 	asked, failed := 0, 0
 	for _, server := range s.Servers {
 		if server.Error == "" {
@@ -127,15 +128,15 @@ func answers(s api.Status, reason func(api.ServerStatus) string) string {
 	}
 	switch failed {
 	case 0:
-		return "answers"
+		return "responds"
 	case asked:
-		return "does not answer"
+		return "does not respond"
 	}
-	return fmt.Sprintf("answers only %d of %d servers", asked-failed, asked)
+	return fmt.Sprintf("responds to only %d of %d servers", asked-failed, asked)
 }
 
 func storeLine(s api.Status) string {
-	line := cmp.Or(s.Stores.S3.Endpoint, "embedded in the server") + ", " + answers(s, func(r api.ServerStatus) string { return r.ObjectStore })
+	line := cmp.Or(s.Stores.S3.Endpoint, "embedded in the server") + ", " + responses(s, func(r api.ServerStatus) string { return r.ObjectStore })
 	var bytes, objects int64
 	for _, b := range s.Buckets {
 		bytes, objects = bytes+b.Bytes, objects+b.Objects
@@ -150,7 +151,7 @@ func eventLogLine(s api.Status) string {
 	if s.Stores.RedisURL == "" {
 		return "on the servers' disks"
 	}
-	return s.Stores.RedisURL + ", " + answers(s, func(r api.ServerStatus) string { return r.Redis })
+	return s.Stores.RedisURL + ", " + responses(s, func(r api.ServerStatus) string { return r.Redis })
 }
 
 func backupLine(c *app.Call, b api.BackupStatus) string {

@@ -17,7 +17,7 @@ import (
 // versions is the JSON output of the command.
 type versions struct {
 	Client api.Version `json:"client"`
-	// Server is the version of the first server that answered.
+	// Server is the version of the first server that responded.
 	Server  *api.Version    `json:"server,omitempty"`
 	Servers []serverVersion `json:"servers,omitempty"`
 }
@@ -28,13 +28,14 @@ type serverVersion struct {
 	Error   string       `json:"error,omitempty"`
 }
 
+// VersionCommand returns `tunemesh version`.
 func VersionCommand(a *app.App) *cobra.Command {
 	var clientOnly bool
 	c := &cobra.Command{
 		Use:   "version",
 		Short: "Show the versions of this program and the servers",
 		Long: `Show the versions of this program and of all servers. The command succeeds even if a
-server does not answer.
+server does not respond.
 With --json: {"client": api.Version, "server": api.Version or absent, "servers": [{"url", "version"
 or "error"}]}.`,
 		Example: `  tunemesh version
@@ -75,8 +76,8 @@ or "error"}]}.`,
 // versionTime limits the wait for servers.
 const versionTime = 3 * time.Second
 
-// serverVersions asks all servers for their versions: those of --server or the login, and the others
-// that they know. If there is nobody to ask, it returns the reason.
+// serverVersions requests the versions of all servers: those of --server or the login, and the others
+// that they know. If there is no server, it returns the reason.
 func serverVersions(c *app.Call) (list []serverVersion, reason string) {
 	target, err := c.Target()
 	if err != nil {
@@ -85,7 +86,7 @@ func serverVersions(c *app.Call) (list []serverVersion, reason string) {
 	ctx, cancel := context.WithTimeout(c.Ctx, versionTime)
 	defer cancel()
 	urls := target.Servers()
-	peers, _ := c.Connect(target, -1).Peers(ctx) // without a token, only the known servers are asked
+	peers, _ := c.Connect(target, -1).Peers(ctx) // without a token, only the known servers are queried
 	for _, p := range peers {
 		if p.URL != "" && !slices.Contains(urls, p.URL) {
 			urls = append(urls, p.URL)

@@ -24,7 +24,7 @@ func datasetClean(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "clean FILE|DATASET --suggest",
 		Short: "Propose a cleaned copy of a dataset, row by row",
-		Long: `Find rows that would harm a training: texts that are nearly the same, labels with
+		Long: `Find rows that would harm a training run: texts that are nearly the same, labels with
 which a classifier disagrees that was trained on the other rows, and texts that are
 unlike all others.
 

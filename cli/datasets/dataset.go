@@ -15,6 +15,7 @@ import (
 	"github.com/tunemesh/tunemesh/internal/human"
 )
 
+// Command returns `tunemesh dataset`.
 func Command(a *app.App) *cobra.Command {
 	group := &cobra.Command{
 		Use: "dataset", Aliases: []string{"datasets"},

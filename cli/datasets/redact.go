@@ -66,7 +66,7 @@ func redact(c *app.Call, model, output string, kinds []string) error {
 	if err != nil {
 		return dataFault(name, err)
 	}
-	err := writeCopy(output, redacted)
+	err = writeCopy(output, redacted)
 	return c.Result(done, err, func() { showRedaction(c, output, done) })
 }
 

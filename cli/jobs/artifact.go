@@ -1,7 +1,6 @@
 package jobs
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"github.com/tunemesh/tunemesh/internal/human"
 )
 
+// ArtifactCommand returns `tunemesh artifact`.
 func ArtifactCommand(a *app.App) *cobra.Command {
 	group := &cobra.Command{
 		Use: "artifact", Aliases: []string{"artifacts"},
@@ -130,7 +130,7 @@ func getArtifacts(c *app.Call, f fetch) error {
 	if err != nil {
 		return err
 	}
-	err := disk.FetchAll(c, wanted, paths)
+	err = disk.FetchAll(c, wanted, paths)
 	return c.Result(wanted, err, func() {
 		for i, a := range wanted {
 			c.Printf("%s  %s\n", paths[i], human.Bytes(a.Size))
@@ -181,7 +181,7 @@ func (f fetch) paths(wanted []api.StageArtifact) ([]string, error) {
 			name = filepath.Join(a.Stage, name)
 		}
 		if !filepath.IsLocal(name) {
-			return nil, &app.Error{Code: app.ExitRefused, Title: fmt.Sprintf("the name of artifact %s leads outside the output folder", app.Clip(a.Name)), Hint: "download it alone with -o FILE"}
+			return nil, app.Refused("download it alone with -o FILE", "the name of artifact %s leads outside the output folder", app.Clip(a.Name))
 		}
 		paths[i] = f.output
 		if folder {

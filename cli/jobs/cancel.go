@@ -12,7 +12,7 @@ import (
 	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
-// How often to ask whether a cancelled stage has saved its checkpoint, and for how long.
+// How often to check whether a cancelled stage has saved its checkpoint, and for how long.
 const (
 	savingPoll     = 250 * time.Millisecond
 	savingPatience = 15 * time.Minute

@@ -15,7 +15,7 @@ import (
 
 func jobDiff(a *app.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "diff A B...", Aliases: []string{"compare"},
+		Use: "diff JOB JOB...", Aliases: []string{"compare"},
 		Short: "Compare jobs: settings, data, losses and scores",
 		Long: `Compare two or more jobs: the settings and data that differ, the loss curves on the same scale,
 and the scores of the tuned models. Changes are relative to the first job. A change is marked with *

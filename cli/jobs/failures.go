@@ -92,7 +92,7 @@ func jobFailures(a *app.App) *cobra.Command {
 		Use:   "failures",
 		Short: "Show why jobs failed, grouped by cause",
 		Long: `Show the stages that failed permanently, grouped by cause, the most frequent first. After you have
-mended a cause, continue the jobs with "tunemesh job resume".
+fixed a cause, continue the jobs with "tunemesh job resume".
 With --json: an array of api.FailureGroup.`,
 		Example: `  tunemesh job failures`,
 		RunE: a.Online(func(c *app.Call) error {

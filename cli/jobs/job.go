@@ -14,6 +14,7 @@ import (
 	"github.com/tunemesh/tunemesh/internal/human"
 )
 
+// Command returns `tunemesh job`.
 func Command(a *app.App) *cobra.Command {
 	group := &cobra.Command{
 		Use: "job", Aliases: []string{"jobs"}, SuggestFor: []string{"train", "tune", "finetune", "fine-tune", "run"},
@@ -130,6 +131,6 @@ func jobEdit(a *app.App) *cobra.Command {
 		Use: "edit JOB", Aliases: []string{"rename"},
 		Short: "Change a job's name, labels and notes",
 		Example: `  tunemesh job edit job_01JDCK3V5W8M2N4P6Q7R8S9T0V --name baseline
-  tunemesh job edit baseline --label paper=figure-3 --notes "best run so far"`,
+  tunemesh job edit baseline --label paper=figure-3 --notes "best job so far"`,
 	}, app.Jobs, "api.JobDetail", func(c *app.Call, e api.Edit) (any, error) { return c.Mesh.EditJob(c.Ctx, c.Args[0], e) })
 }

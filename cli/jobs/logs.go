@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os/signal"
 	"slices"
 	"strings"
@@ -111,6 +112,6 @@ func logLine(c *app.Call, e api.Event) error {
 		c.Lines(view.LogLines(e, c.Screen.Style, c.Location(), c.Screen.Width, true))
 		return nil
 	}
-	_, err := c.Println(strings.TrimRight(view.LogLine(e, c.Screen.Style, c.Location()), " "))
+	_, err := fmt.Fprintln(c.Out, strings.TrimRight(view.LogLine(e, c.Screen.Style, c.Location()), " "))
 	return err
 }

@@ -29,7 +29,7 @@ With --json: an array of api.Artifact, the files.`,
 				return err
 			}
 			dir := cmp.Or(c.Arg(1), filepath.Base(name))
-			err := disk.FetchFolder(c, name, files, dir)
+			err = disk.FetchFolder(c, name, files, dir)
 			return c.Say(files, err, "%s  %s in %s", dir, human.Bytes(app.TotalSize(files)), human.Plural(len(files), "file"))
 		}, app.Models),
 	}

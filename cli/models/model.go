@@ -12,6 +12,7 @@ import (
 	"github.com/tunemesh/tunemesh/internal/human"
 )
 
+// Command returns `tunemesh model`.
 func Command(a *app.App) *cobra.Command {
 	group := &cobra.Command{
 		Use: "model", Aliases: []string{"models"},

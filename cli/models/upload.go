@@ -23,7 +23,7 @@ func uploadModel(c *app.Call, f importFlags, folder string, found app.Imported) 
 	have, err := c.Mesh.Model(c.Ctx, f.name)
 	switch {
 	case err == nil && have.SHA256 != api.ModelSHA256(found.Files) && !f.replace:
-		return have, &app.Error{Code: app.ExitRefused, Title: fmt.Sprintf("a different model named %s already exists", f.name), Hint: "choose another --name, or replace the model with --replace"}
+		return have, app.Refused("choose another --name, or replace the model with --replace", "a different model named %s already exists", f.name)
 	case err != nil && !client.IsNotFound(err):
 		return have, err
 	}

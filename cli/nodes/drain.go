@@ -70,7 +70,7 @@ func runDrain(c *app.Call, o drainOptions) error {
 	return c.Say(n, err, "%s is draining: %s still running.", who, human.Plural(n.Running, "attempt"))
 }
 
-// awaitIdle waits until nothing runs on a node. It tolerates a mesh that does not answer
+// awaitIdle waits until nothing runs on a node. It tolerates a mesh that does not respond
 // for a while, as during an election.
 func awaitIdle(c *app.Call, n api.Node, who string, timeout time.Duration) (api.Node, error) {
 	ctx := c.Ctx
@@ -84,7 +84,7 @@ func awaitIdle(c *app.Call, n api.Node, who string, timeout time.Duration) (api.
 		line := fmt.Sprintf("%s is draining: %s still running", who, human.Plural(n.Running, "attempt"))
 		switch {
 		case silent:
-			line = "the mesh does not answer; retrying"
+			line = "the mesh does not respond; retrying"
 		case n.Status != api.NodeAlive:
 			line += "; the node is " + string(n.Status)
 		}

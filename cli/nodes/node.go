@@ -16,6 +16,7 @@ import (
 	"github.com/tunemesh/tunemesh/internal/human"
 )
 
+// Command returns `tunemesh node`.
 func Command(a *app.App) *cobra.Command {
 	group := &cobra.Command{
 		Use: "node", Aliases: []string{"nodes"},

@@ -22,6 +22,7 @@ type chatFlags struct {
 	maxTokens         int
 }
 
+// ChatCommand returns `tunemesh chat`.
 func ChatCommand(a *app.App) *cobra.Command {
 	var f chatFlags
 	c := &cobra.Command{

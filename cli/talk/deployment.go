@@ -12,6 +12,7 @@ import (
 	"github.com/tunemesh/tunemesh/cli/table"
 )
 
+// DeploymentCommand returns `tunemesh deployment`.
 func DeploymentCommand(a *app.App) *cobra.Command {
 	group := &cobra.Command{
 		Use: "deployment", Aliases: []string{"deployments", "deploy"},

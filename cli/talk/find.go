@@ -148,14 +148,14 @@ func modelOfJob(c *app.Call, job api.JobDetail, f disk.CacheFlags) (app.LocalMod
 			return m, err
 		}
 		if m.Base, err = cachedModel(c, job.Model, f); client.IsNotFound(err) {
-			return m, &app.Error{Code: app.ExitRefused, Title: fmt.Sprintf("the mesh no longer has %s, the base model of job %s", app.Clip(job.Model), job.ID), Hint: mergedHint(job)}
+			return m, app.Refused(mergedHint(job), "the mesh no longer has %s, the base model of job %s", app.Clip(job.Model), job.ID)
 		}
 		return m, err
 	}
 	if !job.State.Terminal() {
-		return m, &app.Error{Code: app.ExitRefused, Title: fmt.Sprintf("job %s has no tuned model yet", job.ID), Hint: "wait for its training: `tunemesh job watch " + job.ID + "`"}
+		return m, app.Refused("wait for its training: `tunemesh job watch "+job.ID+"`", "job %s has no tuned model yet", job.ID)
 	}
-	return m, &app.Error{Code: app.ExitRefused, Title: fmt.Sprintf("job %s has no tuned model", job.ID), Hint: "see what happened with `tunemesh job show " + job.ID + "`"}
+	return m, app.Refused("see what happened with `tunemesh job show "+job.ID+"`", "job %s has no tuned model", job.ID)
 }
 
 // checkBase returns an error if the base model of a job has been replaced since. The model card, if
@@ -183,7 +183,7 @@ func checkBase(c *app.Call, job api.JobDetail, all []api.StageArtifact) error {
 	}
 	for _, f := range files {
 		if f.Name == "model.safetensors" && card.Base.SHA256 != "" && f.SHA256 != card.Base.SHA256 {
-			return &app.Error{Code: app.ExitRefused, Title: fmt.Sprintf("the base model %s was replaced after job %s had used it", app.Clip(job.Model), job.ID), Hint: mergedHint(job)}
+			return app.Refused(mergedHint(job), "the base model %s was replaced after job %s had used it", app.Clip(job.Model), job.ID)
 		}
 	}
 	return nil

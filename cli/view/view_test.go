@@ -98,7 +98,7 @@ func TestLiveView(t *testing.T) {
 	j.Stages[4].State, j.Stages[5].State = api.StageCancelled, api.StageCancelled
 	failed.SetJob(j)
 	away := training()
-	away.Trouble = "no server answers at http://127.0.0.1:7700; retrying, the job keeps running"
+	away.Trouble = "no server responds at http://127.0.0.1:7700; retrying, the job keeps running"
 	finishing := training()
 	last := metric(15, 240, 0.2)
 	last.Progress.ETASeconds = 0
