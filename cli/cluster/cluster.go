@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/api/client"
 	"github.com/tunemesh/tunemesh/cli/app"
 	"github.com/tunemesh/tunemesh/cli/format"
 	"github.com/tunemesh/tunemesh/cli/table"
@@ -89,9 +88,14 @@ With --json: api.Gossip.`,
 	}
 }
 
-var servers = app.KindOf("server", nil, (*client.Client).Peers, func(_ *app.Call, p api.Peer) app.Named {
-	return app.Named{ID: cmp.Or(p.Name, p.ID), Label: p.ID}
-})
+// servers completes both the names and the ids of servers.
+var servers = app.KindIn("server", nil, func(c *app.Call) (out []app.Named, err error) {
+	list, err := c.Mesh.Peers(c.Ctx)
+	for _, p := range list {
+		out = append(out, app.Named{ID: p.Name, Label: p.ID}, app.Named{ID: p.ID, Label: p.Name})
+	}
+	return out, err
+}, func(_ *app.Call, n app.Named) app.Named { return n })
 
 func clusterRemove(a *app.App) *cobra.Command {
 	var force bool
