@@ -256,7 +256,7 @@ const hintDenied = "a stage can only open its own files and programs in system f
 
 func startFailure(message string) *api.StageError {
 	e := failure(contract.ClassResources, "START_FAILED", "cannot start the stage's command: %s", message)
-	if containsAny(message, "not found", "no such file", "permission denied", "exec format error", "no command") {
+	if containsAny(message, "not found", "no such file", "permission denied", "exec format error") {
 		e = failure(contract.ClassConfig, "COMMAND_NOT_FOUND", "cannot start the stage's command: %s", message)
 		e.Hint = "install the program on the node's PATH, or require a label that only nodes with the program have"
 		if isDenied(message) {

@@ -3,7 +3,6 @@
 package launcher
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -144,7 +143,7 @@ func runShim(dir string) error {
 
 func startCommand(spec Spec) (*exec.Cmd, error) {
 	if len(spec.Argv) == 0 {
-		return nil, errors.New("no command given")
+		return nil, fmt.Errorf("no command given: %w", exec.ErrNotFound)
 	}
 	in, err := os.Open(spec.Stdin)
 	if err != nil {
