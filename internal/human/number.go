@@ -87,5 +87,10 @@ func Plural[N Integer](n N, noun string) string {
 	return Count(n) + " " + english.PluralWord(int(n), noun, "")
 }
 
+// Many is like Plural for words that change in other ways: 1 row has, 2 rows have.
+func Many[N Integer](n N, one, more string) string {
+	return Count(n) + " " + english.PluralWord(int(n), one, more)
+}
+
 // Short formats a large number with up to three digits: 1.2 M, 135 M, 7 B.
 func Short(n int64) string { return scaled(n, 1000, []string{"", "k", "M", "B", "T", "Q", "E"}) }

@@ -2,6 +2,7 @@ package sample
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,31 +10,42 @@ import (
 	"os"
 )
 
-// maxLine limits the memory for a line of an invalid file.
-const maxLine = 64 << 20
+const (
+	// BufferSize is large enough to make the cost of system calls negligible, when reading or writing samples.
+	BufferSize = 64 << 10
+	// maxLine limits the memory for a line of an invalid file.
+	maxLine = 64 << 20
+)
 
 // Reader reads samples from JSON lines.
 type Reader struct {
-	r    *bufio.Reader
-	line int64
-	long []byte // a line longer than the buffer of r
+	lines *bufio.Scanner
+	line  int64
 }
 
 // NewReader returns a Reader that reads from r.
-func NewReader(r io.Reader) *Reader { return &Reader{r: bufio.NewReaderSize(r, flushAt)} }
+func NewReader(r io.Reader) *Reader {
+	lines := bufio.NewScanner(r)
+	lines.Buffer(make([]byte, BufferSize), maxLine)
+	return &Reader{lines: lines}
+}
 
 // Next decodes the next sample into s and reuses its slices. It returns io.EOF after the
 // last one. Any other error names the line.
 func (r *Reader) Next(s *Sample) error {
 	for {
-		line, err := r.nextLine()
-		if err != nil {
-			return err
+		r.line++
+		more := r.lines.Scan()
+		if err := r.lines.Err(); errors.Is(err, bufio.ErrTooLong) {
+			return fmt.Errorf("samples: line %d is longer than %d bytes", r.line, maxLine)
+		} else if err != nil || !more {
+			return cmp.Or(err, io.EOF)
 		}
+		line := r.lines.Bytes()
 		if len(line) == 0 {
 			continue
 		}
-		if !decodeFast(line, s) { // not written by Writer, but perhaps valid JSON
+		if !decodeFast(line, s) { // not written by Append, but perhaps valid JSON
 			*s = Sample{}
 			if err := json.Unmarshal(line, s); err != nil {
 				return fmt.Errorf("samples: line %d: %w", r.line, err)
@@ -43,32 +55,6 @@ func (r *Reader) Next(s *Sample) error {
 			return fmt.Errorf("samples: line %d: %w", r.line, err)
 		}
 		return nil
-	}
-}
-
-func (r *Reader) nextLine() ([]byte, error) {
-	r.line++
-	r.long = r.long[:0]
-	for {
-		part, err := r.r.ReadSlice('\n')
-		if errors.Is(err, bufio.ErrBufferFull) {
-			if len(r.long)+len(part) > maxLine {
-				return nil, fmt.Errorf("samples: line %d is longer than %d bytes", r.line, maxLine)
-			}
-			r.long = append(r.long, part...)
-			continue
-		}
-		if err != nil && !(errors.Is(err, io.EOF) && len(part)+len(r.long) > 0) {
-			return nil, err // including a plain io.EOF
-		}
-		if len(r.long) > 0 {
-			r.long = append(r.long, part...)
-			part = r.long
-		}
-		for len(part) > 0 && (part[len(part)-1] == '\n' || part[len(part)-1] == '\r') {
-			part = part[:len(part)-1]
-		}
-		return part, nil
 	}
 }
 

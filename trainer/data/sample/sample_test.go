@@ -31,14 +31,8 @@ func TestASampleIsReadAsItWasWritten(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := rapid.SliceOfN(rapid.Custom(anySample), 1, 5).Draw(t, "samples")
 		var buf bytes.Buffer
-		w := sample.NewWriter(&buf)
 		for i := range want {
-			if err := w.Write(&want[i]); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if err := w.Flush(); err != nil {
-			t.Fatal(err)
+			buf.Write(sample.Append(nil, &want[i]))
 		}
 		for i, line := range bytes.Split(bytes.TrimSuffix(buf.Bytes(), []byte("\n")), []byte("\n")) {
 			var s sample.Sample

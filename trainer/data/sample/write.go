@@ -2,52 +2,9 @@ package sample
 
 import (
 	"encoding/json"
-	"io"
 	"strconv"
 	"unicode/utf8"
 )
-
-// flushAt is the buffer size at which a Writer writes, large enough to make the cost of
-// system calls negligible.
-const flushAt = 1 << 16
-
-// Writer writes samples as JSON lines. Call Flush at the end.
-type Writer struct {
-	w   io.Writer
-	buf []byte
-	err error
-}
-
-// NewWriter returns a Writer that writes to w.
-func NewWriter(w io.Writer) *Writer { return &Writer{w: w, buf: make([]byte, 0, flushAt+1<<12)} }
-
-// Write writes a sample. After an error, every call returns that error.
-func (w *Writer) Write(s *Sample) error {
-	w.buf = Append(w.buf, s)
-	return w.flushIfFull()
-}
-
-// WriteLine writes lines made by Append, so that samples can be encoded in parallel.
-func (w *Writer) WriteLine(line []byte) error {
-	w.buf = append(w.buf, line...)
-	return w.flushIfFull()
-}
-
-func (w *Writer) flushIfFull() error {
-	if len(w.buf) >= flushAt {
-		return w.Flush()
-	}
-	return w.err
-}
-
-// Flush writes all buffered data.
-func (w *Writer) Flush() error {
-	if w.err == nil && len(w.buf) > 0 {
-		_, w.err = w.w.Write(w.buf)
-	}
-	w.buf = w.buf[:0]
-	return w.err
-}
 
 // Append appends s as a JSON line with its line break.
 func Append(b []byte, s *Sample) []byte {

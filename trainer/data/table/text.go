@@ -75,14 +75,6 @@ func ColumnIndex(columns []string, name, field, file string) (int, error) {
 	}
 }
 
-// Many returns a count with the words that follow it, such as 1 row has, or 2 rows have.
-func Many[N int | int64](n N, one, more string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, more)
-}
-
 // List joins names for a message and shortens a long list.
 func List(names []string) string {
 	const most = 40

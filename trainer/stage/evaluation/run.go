@@ -9,7 +9,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/internal/atomicfile"
-	"github.com/tunemesh/tunemesh/trainer/data/table"
+	"github.com/tunemesh/tunemesh/internal/human"
 	"github.com/tunemesh/tunemesh/trainer/stage/progress"
 	"github.com/tunemesh/tunemesh/trainer/stage/training"
 	"github.com/tunemesh/tunemesh/trainer/tuned"
@@ -164,7 +164,7 @@ func (m *inputs) conclude(base, tuned measured, t training.Summary, answered, sh
 	r.TestSamples, r.Split, r.Baseline, r.Comparisons = len(m.samples), m.split, b.text, m.comparisons(base, tuned, b, false)
 	r.Verdict = m.verdict(r.Comparisons, base, tuned, b, t)
 	if n := m.knows(); n > 0 {
-		r.Notes = append(r.Notes, fmt.Sprintf("%s nearly the same as a training sample. A model can remember them, so the verdict must also hold for the others.", table.Many(int64(n), "test sample is", "test samples are")))
+		r.Notes = append(r.Notes, fmt.Sprintf("%s nearly the same as a training sample. A model can remember them, so the verdict must also hold for the others.", human.Many(int64(n), "test sample is", "test samples are")))
 	}
 	r.Extremes = m.extremes(base, tuned)
 	for _, i := range shown {

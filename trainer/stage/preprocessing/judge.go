@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
 	"github.com/tunemesh/tunemesh/trainer/data/sample"
 	"github.com/tunemesh/tunemesh/trainer/data/table"
 	"github.com/tunemesh/tunemesh/trainer/lm/template"
@@ -25,14 +26,14 @@ const (
 func (w *writer) judge(s *survey, emit *contract.Emitter) error {
 	sum, fault := &w.summary, w.refusal(s)
 	if l := &w.left[tooLong]; l.count > 0 && (fault == nil || fault.Code != codeCutOff) {
-		emit.Warn("SAMPLES_TOO_LONG", fmt.Sprintf("%s longer than %d tokens: %s", table.Many(l.count, "sample is left out because it is", "samples are left out because they are"), sum.TokenLimit, l.rows()), map[string]any{"count": l.count, "hint": "shorten the texts, " + w.longer(l.most)})
+		emit.Warn("SAMPLES_TOO_LONG", fmt.Sprintf("%s longer than %d tokens: %s", human.Many(l.count, "sample is left out because it is", "samples are left out because they are"), sum.TokenLimit, l.rows()), map[string]any{"count": l.count, "hint": "shorten the texts, " + w.longer(l.most)})
 	}
 	if l := &w.left[noRoom]; l.count > 0 && fault == nil {
-		emit.Warn("NO_ROOM_FOR_LABEL", fmt.Sprintf("%s because the model's context of %d tokens has no room for the longest label (%s, %d tokens): %s", table.Many(l.count, "sample is left out", "samples are left out"), w.context(), table.Quoted(s.names[w.labels.longest()]), w.labels.max(), l.rows()),
+		emit.Warn("NO_ROOM_FOR_LABEL", fmt.Sprintf("%s because the model's context of %d tokens has no room for the longest label (%s, %d tokens): %s", human.Many(l.count, "sample is left out", "samples are left out"), w.context(), table.Quoted(s.names[w.labels.longest()]), w.labels.max(), l.rows()),
 			map[string]any{"count": l.count, "hint": "shorten the label or the texts, " + w.longer(l.most+w.labels.max())})
 	}
 	if l := &w.left[noLoss]; l.count > 0 {
-		emit.Warn(codeNothingToLearn, fmt.Sprintf("%s no token to train on: %s", table.Many(l.count, "sample is left out because it has", "samples are left out because they have"), l.rows()), map[string]any{"count": l.count})
+		emit.Warn(codeNothingToLearn, fmt.Sprintf("%s no token to train on: %s", human.Many(l.count, "sample is left out because it has", "samples are left out because they have"), l.rows()), map[string]any{"count": l.count})
 	}
 	w.notes.announce(emit)
 	if m := w.prompt.model.template; m != nil && !m.Ends() {
@@ -123,13 +124,13 @@ func (w *writer) losses() string {
 		{w.left[noLoss].count, "has no token to train on", "have no token to train on"},
 	} {
 		if p.count > 0 {
-			parts = append(parts, table.Many(p.count, p.one, p.more))
+			parts = append(parts, human.Many(p.count, p.one, p.more))
 		}
 	}
 	if len(parts) == 0 {
-		return "the file has only " + table.Many(w.summary.Rows, "row", "rows")
+		return "the file has only " + human.Plural(w.summary.Rows, "row")
 	}
-	return "of " + table.Many(w.summary.Rows, "row", "rows") + ", " + strings.Join(parts, ", ")
+	return "of " + human.Plural(w.summary.Rows, "row") + ", " + strings.Join(parts, ", ")
 }
 
 func (l *leftOut) rows() string {

@@ -1,6 +1,7 @@
 package preprocessing
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -148,19 +149,19 @@ func (l *leftOut) add(drops []dropOut) {
 }
 
 func (w *writer) run(ctx context.Context, dir string, src *records.Source, e *encoder, at func(int64)) (err error) {
-	var out [splits]*sample.Writer
+	var out [splits]*bufio.Writer
 	for i, name := range files {
 		f, createErr := os.Create(filepath.Join(dir, name))
 		if createErr != nil {
 			return fmt.Errorf("write samples: %w", createErr)
 		}
-		out[i] = sample.NewWriter(f)
+		out[i] = bufio.NewWriterSize(f, sample.BufferSize)
 		defer func() { err = errors.Join(err, f.Close()) }()
 	}
 	done := int64(0)
 	err = records.Map(ctx, src, e.batch, func(b *encoded) error {
 		for i := range out {
-			if err := out[i].WriteLine(b.lines[i]); err != nil {
+			if _, err := out[i].Write(b.lines[i]); err != nil {
 				return fmt.Errorf("write samples: %w", err)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
 	"github.com/tunemesh/tunemesh/trainer/data/profile"
 	"github.com/tunemesh/tunemesh/trainer/data/records"
 	"github.com/tunemesh/tunemesh/trainer/data/table"
@@ -50,11 +51,11 @@ func (c *counter) judge(p profile.Profile) {
 		default:
 			spelling = fmt.Sprintf(", %d of them with other white space around the text", r.NormalizedDuplicates)
 		}
-		message := fmt.Sprintf("%s%s (%s of all rows); %s", table.Many(n, "row is a duplicate", "rows are duplicates"), spelling, percent(n, r.Rows), keep)
+		message := fmt.Sprintf("%s%s (%s of all rows); %s", human.Many(n, "row is a duplicate", "rows are duplicates"), spelling, percent(n, r.Rows), keep)
 		c.find(Finding{Code: CodeDuplicates, Column: input, Count: n, Rows: c.duplicates, Message: message})
 	}
 	if n := r.ConflictingLabels; n > 0 {
-		c.find(Finding{Code: CodeConflicts, Column: target, Count: n, Rows: c.conflicts, Message: table.Many(n, "row has", "rows have") + " the same text as an earlier row but another label", Hint: "decide which label is right"})
+		c.find(Finding{Code: CodeConflicts, Column: target, Count: n, Rows: c.conflicts, Message: human.Many(n, "row has", "rows have") + " the same text as an earlier row but another label", Hint: "decide which label is right"})
 	}
 	c.judgeTexts(input, target)
 	c.judgeUnused(p)
@@ -143,7 +144,7 @@ func (c *counter) judgeClasses(target string) {
 		return
 	}
 	if len(variants) > 0 {
-		c.find(Finding{Code: CodeVariants, Column: target, Count: variantRows, Message: fmt.Sprintf("%s differently: %s; preprocessing uses the most frequent spelling, unless preprocessing.exact_labels is set", table.Many(variantRows, "row spells its label", "rows spell their label"), table.List(variants))})
+		c.find(Finding{Code: CodeVariants, Column: target, Count: variantRows, Message: fmt.Sprintf("%s differently: %s; preprocessing uses the most frequent spelling, unless preprocessing.exact_labels is set", human.Many(variantRows, "row spells its label", "rows spell their label"), table.List(variants))})
 	}
 	if len(rareOnes) > 0 {
 		c.find(Finding{Code: CodeRareClass, Column: target, Count: rareRows, Rows: firstRare, Message: fmt.Sprintf("classes with fewer than %d rows: %s", rare, table.List(rareOnes)), Hint: "add rows or merge classes"})
@@ -156,16 +157,16 @@ func (c *counter) judgeClasses(target string) {
 func (c *counter) judgeTexts(input, target string) {
 	r := &c.report
 	if c.shortRows > 0 {
-		c.find(Finding{Code: CodeShort, Column: input, Count: c.shortRows, Rows: c.short, Message: fmt.Sprintf("%s fewer than %d characters", table.Many(c.shortRows, "text has", "texts have"), shortLength)})
+		c.find(Finding{Code: CodeShort, Column: input, Count: c.shortRows, Rows: c.short, Message: fmt.Sprintf("%s fewer than %d characters", human.Many(c.shortRows, "text has", "texts have"), shortLength)})
 	}
 	if c.longRows > 0 && !c.whole { // whole texts are divided
-		c.find(Finding{Code: CodeLong, Column: input, Count: c.longRows, Rows: c.long, Message: fmt.Sprintf("%s more than %d characters; texts that do not fit into the model's context are left out", table.Many(c.longRows, "text has", "texts have"), longLength)})
+		c.find(Finding{Code: CodeLong, Column: input, Count: c.longRows, Rows: c.long, Message: fmt.Sprintf("%s more than %d characters; texts that do not fit into the model's context are left out", human.Many(c.longRows, "text has", "texts have"), longLength)})
 	}
 	if c.garbledRows > 0 {
-		c.find(Finding{Code: CodeGarbled, Column: input, Count: c.garbledRows, Rows: c.garbled, Message: table.Many(c.garbledRows, "row has", "rows have") + " garbled letters, such as Ã¤ for ä: the file was converted to UTF-8 twice", Hint: "export the data again as UTF-8, or undo one conversion: iconv -f UTF-8 -t WINDOWS-1252 FILE > NEW"})
+		c.find(Finding{Code: CodeGarbled, Column: input, Count: c.garbledRows, Rows: c.garbled, Message: human.Many(c.garbledRows, "row has", "rows have") + " garbled letters, such as Ã¤ for ä: the file was converted to UTF-8 twice", Hint: "export the data again as UTF-8, or undo one conversion: iconv -f UTF-8 -t WINDOWS-1252 FILE > NEW"})
 	}
 	if r.Untidy > 0 {
-		c.find(Finding{Code: CodeUntidy, Column: target, Count: r.Untidy, Rows: c.untidy, Message: table.Many(r.Untidy, "label has", "labels have") + " stray white space or invisible characters; preprocessing removes them"})
+		c.find(Finding{Code: CodeUntidy, Column: target, Count: r.Untidy, Rows: c.untidy, Message: human.Many(r.Untidy, "label has", "labels have") + " stray white space or invisible characters; preprocessing removes them"})
 	}
 	if r.PIIRows > 0 {
 		c.find(c.personal(input))
@@ -184,7 +185,7 @@ func (c *counter) personal(input string) Finding {
 		kinds = append(kinds, fmt.Sprintf("%d %s", n, kind))
 	}
 	slices.Sort(kinds)
-	f := Finding{Code: CodePII, Column: input, Count: r.PIIRows, Rows: c.withPII, Message: fmt.Sprintf("%s personal data (%s); ", table.Many(r.PIIRows, "row contains", "rows contain"), strings.Join(kinds, ", "))}
+	f := Finding{Code: CodePII, Column: input, Count: r.PIIRows, Rows: c.withPII, Message: fmt.Sprintf("%s personal data (%s); ", human.Many(r.PIIRows, "row contains", "rows contain"), strings.Join(kinds, ", "))}
 	if c.config.Preprocessing.PII == "redact" {
 		f.Message += "preprocessing replaces it with placeholders, because " + cmp.Or(c.config.Preprocessing.PIIReason, "preprocessing.pii is redact")
 		if len(c.public) > 0 {

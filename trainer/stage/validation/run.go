@@ -9,10 +9,10 @@ import (
 
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/internal/atomicfile"
+	"github.com/tunemesh/tunemesh/internal/human"
 	"github.com/tunemesh/tunemesh/trainer/data/clean"
 	"github.com/tunemesh/tunemesh/trainer/data/profile"
 	"github.com/tunemesh/tunemesh/trainer/data/records"
-	"github.com/tunemesh/tunemesh/trainer/data/table"
 )
 
 // Limits for the classes in the output: their number and the total size of their labels.
@@ -111,6 +111,6 @@ func announce(r *Report, file string, emit *contract.Emitter) error {
 	if failure != nil {
 		return failure
 	}
-	emit.Info(fmt.Sprintf("%d of %s usable, %s", r.Usable, table.Many(r.Rows, "row is", "rows are"), table.Many(len(r.Findings), "finding", "findings")), nil)
+	emit.Info(fmt.Sprintf("%s of %s usable, %s", human.Count(r.Usable), human.Many(r.Rows, "row is", "rows are"), human.Plural(len(r.Findings), "finding")), nil)
 	return nil
 }
