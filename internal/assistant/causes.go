@@ -28,7 +28,7 @@ const (
 	waiting                // follows from another failure too, but comes before the end of the process
 	aftermath              // ends a program, but often follows from another failure
 	failure                // ends a program
-	exhausted              // the machine has run out of something; everything else follows
+	exhausted              // the node has run out of something; everything else follows
 )
 
 var rankNames = []string{"consequence", "waiting", "aftermath", "failure", "exhausted"}

@@ -7,7 +7,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 )
 
-// curve has the figures of a loss over the steps of a training that do not depend on its scale.
+// curve has the figures of a loss over the steps of a training run that do not depend on its scale.
 type curve struct {
 	points []api.MetricPoint
 	smooth []float64 // medians of a few neighbors
@@ -85,7 +85,7 @@ func (c curve) settled() bool {
 }
 
 // peak returns the index at which the curve was highest, if it rose clearly above its first value and then
-// fell, or -1. The first steps of a training with too high a learning rate look like that.
+// fell, or -1. That is how a run with too high a learning rate begins.
 func (c curve) peak(first float64) int {
 	if len(c.points) < enoughPoints {
 		return -1

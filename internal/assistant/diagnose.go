@@ -15,7 +15,7 @@ const (
 	longestLine = 4000 // bytes of a line that are read
 )
 
-// Settings are those of a training that an advice can change. 0 means unknown.
+// Settings are those of a training run that advice can change. 0 means unknown.
 type Settings struct {
 	BatchSize, GradientAccum, MaxLength, Epochs, MaxSteps int
 	LearningRate                                          float64

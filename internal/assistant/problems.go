@@ -10,7 +10,7 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/data/pii"
 )
 
-// problems finds rows of a sample that would harm a training. The rules have the names that a job's
+// problems finds rows of a sample that would harm a training run. The rules have the names that a job's
 // validation uses for the same problems in the whole file.
 func (s *sample) problems(t task) []api.AdviceFinding {
 	in, out := s.column(t.input), s.column(t.target)

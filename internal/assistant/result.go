@@ -9,8 +9,8 @@ import (
 func (r Run) disappointing() string {
 	return map[contract.Outcome]string{
 		contract.OutcomeCollapsed: "the tuned model has collapsed: it gives the same answer to everything, or repeats itself",
-		contract.OutcomeWorse:     "the tuned model is worse than without the training",
-		contract.OutcomeNotBetter: "the training has not made the model better",
+		contract.OutcomeWorse:     "the tuned model is worse than without training",
+		contract.OutcomeNotBetter: "the training run has not made the model better",
 	}[r.Result.Outcome]
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/tunemesh/tunemesh/internal/human"
 )
 
-// Data is what is known of the data of a training.
+// Data is what is known of the data of a training run.
 type Data struct {
 	Task, Language string
 	Samples        int64 // 0: unknown
@@ -42,7 +42,7 @@ const (
 )
 
 // Suggest chooses the settings that depend on the amount of data and on earlier jobs. The others are
-// chosen when the training is planned, from the model and the machine. fixed are the user's own.
+// chosen when the run is planned, from the model and the node. fixed are the user's own.
 func Suggest(d Data, earlier []Earlier, fixed contract.Config) []api.AdviceFinding {
 	var out []api.AdviceFinding
 	epochs, rank, rule := contract.DefaultEpochs, defaultRank, "usual_data"
@@ -94,7 +94,7 @@ func Suggest(d Data, earlier []Earlier, fixed contract.Config) []api.AdviceFindi
 	}
 	add(choice{rule, "training.rank", whyRank, rank, nil})
 	if epochs > contract.DefaultEpochs && !given(fixed, "training.epochs") {
-		add(choice{"early_stopping", "training.early_stopping_patience", "the training then ends when the validation loss has not improved for three epochs", 3, nil})
+		add(choice{"early_stopping", "training.early_stopping_patience", "the training run then ends when the validation loss has not improved for three epochs", 3, nil})
 	}
 	return out
 }
@@ -114,7 +114,7 @@ func given(c contract.Config, setting string) bool {
 	return false
 }
 
-// Candidate is a base model with what its training would cost.
+// Candidate is a base model with what its training run would cost.
 type Candidate struct {
 	api.ModelChoice
 	InMesh    bool
@@ -134,7 +134,7 @@ func useful(task string) int64 {
 }
 
 // Choose sorts base models: the suggested one first, then the other ones of the mesh, then those that
-// could be pulled. It says what speaks for each. limit is the time that a training may take, in seconds.
+// could be pulled. It says what speaks for each. limit is the time that a training run may take, in seconds.
 // chosen is the model that the user has decided on, or "". It comes first.
 func Choose(d Data, list []Candidate, limit float64, chosen string) []Candidate {
 	fits := func(c Candidate) bool {

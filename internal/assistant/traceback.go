@@ -120,7 +120,7 @@ func (r raised) words(lines []Line) []Line {
 // launchers are exceptions with which a program reports that another one has failed.
 var launchers = regexp.MustCompile(`(?:CalledProcessError|SignalException|SystemExit|ProcessRaisedException)$`)
 
-// mistakes are exceptions that come from the program's own code or data, not from the machine.
+// mistakes are exceptions that come from the program's own code or data, not from the node.
 var mistakes = regexp.MustCompile(`^(?:builtins\.)?(?:Name|UnboundLocal|Key|Index|Attribute|Type|Syntax|Indentation|Tab|ZeroDivision)Error$`)
 
 // unknown returns the exception that ended the program, if no rule knows it. Of several workers, the first one

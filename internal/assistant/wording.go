@@ -37,7 +37,7 @@ var numberWords = map[string]string{
 	"twice": "double", "double": "double", "half": "halve", "halve": "halve", "third": "third", "quarter": "quarter",
 }
 
-// opposites are words that turn an advice into its contrary.
+// opposites are words that reverse advice.
 var opposites = [][]string{
 	{"raise", "increase", "higher", "larger", "bigger", "grow"},
 	{"lower", "reduce", "decrease", "smaller", "halve", "shrink"},
@@ -46,7 +46,7 @@ var opposites = [][]string{
 }
 
 // Faithful returns an error if a sentence says nothing, or something that the facts do not: a number, a
-// setting, or the opposite of an advice.
+// setting, or the opposite of the advice.
 func Faithful(sentence, facts string) error {
 	if !strings.ContainsFunc(sentence, unicode.IsLetter) {
 		return fmt.Errorf("%.20q says nothing", sentence)
