@@ -30,7 +30,7 @@ func TestALargeFileOfAnAttemptIsUploadedInParts(t *testing.T) {
 	m := newMesh(t)
 	agent := m.client(api.RoleNode)
 	a := assigned(t, m, agent)
-	const each = api.MinPart
+	const each = 5 << 20 // the smallest part that S3 accepts
 	data := bytes.Repeat([]byte("0123456789abcdef"), (each+1000)/16)
 	req := api.MultipartRequest{File: api.UploadFile{Name: "big.bin", Size: int64(len(data)), SHA256: sum(data)}}
 	do := func(step api.MultipartStep, r api.MultipartRequest) api.Multipart {
