@@ -125,6 +125,6 @@ func (p Planner) inheritAdapter(ctx context.Context, job string, s *stage, read 
 		p.Postponed(job, err)
 		return nil, nil
 	}
-	from := plan.Setting{Field: setting, Value: id, Reason: "the training continues from this job's adapter"}
+	from := plan.Setting{Field: setting, Value: id, Reason: "the training run continues from this job's adapter"}
 	return append([]plan.Setting{from}, settings...), nil
 }

@@ -35,12 +35,12 @@ func TestPeftIsPlannedForTheBestNodeThatHasIt(t *testing.T) {
 	m := newMesh(t, box(512*gib), withPEFT("gpu-1", 64*gib, l4(23*gib), l4(23*gib)), withPEFT("gpu-2", 64*gib, t4), withPEFT("cpu-1", 32*gib))
 
 	cpu, _ := m.accepted(training(`"engine":"peft","gpus":0`))
-	if got := settings(cpu); !strings.HasPrefix(got["training.base_precision"], "f32: ") || !strings.Contains(got["memory"], "64.0 GiB on node gpu-1") {
+	if got := settings(cpu); !strings.HasPrefix(got["training.base_precision"], "f32: ") || !strings.Contains(got["memory"], "64 GiB on node gpu-1") {
 		t.Errorf("on the CPU: %v", got)
 	}
 	card, stages := m.accepted(training(``, onGPUs(1)...))
 	if got := settings(card); card.Engine != "peft" || card.Waits != "" || !strings.HasPrefix(got["training.base_precision"], "bf16: ") ||
-		!strings.Contains(got["memory"], "23.0 GiB on NVIDIA L4 of node gpu-1") {
+		!strings.Contains(got["memory"], "23 GiB on NVIDIA L4 of node gpu-1") {
 		t.Errorf("on a GPU: %q %v", card.Waits, got)
 	}
 	if r := stages["training"].Requires; r.GPUMemoryBytes != card.MemoryBytes || r.MemoryBytes != 0 {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/tunemesh/tunemesh/trainer/plan"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 const (
@@ -83,15 +83,15 @@ func (e *LimitError) Error() string {
 	var amount string
 	switch e.Limit {
 	case Memory:
-		amount = plan.Bytes(e.Limits.Memory)
+		amount = human.Memory(e.Limits.Memory)
 	case CPU:
 		amount = e.Limits.CPU.String()
 	case Wall:
 		amount = e.Limits.Wall.String()
 	case Disk:
-		amount = plan.Bytes(e.Limits.Disk)
+		amount = human.Memory(e.Limits.Disk)
 	case Output:
-		amount = plan.Bytes(maxResult)
+		amount = human.Memory(maxResult)
 	default:
 		return fmt.Sprintf("cannot read %s: the process that read it crashed", e.Files)
 	}

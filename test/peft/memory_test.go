@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
 	"github.com/tunemesh/tunemesh/trainer/engine"
 	"github.com/tunemesh/tunemesh/trainer/engine/peft"
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
@@ -97,7 +98,7 @@ func TestTheEstimateOfPeftsMemoryAgreesWithThePeak(t *testing.T) {
 			off := float64(estimate.Total())/float64(measured) - 1
 			t.Logf("estimated %d MiB, measured %d MiB: %+.1f %%; %+v", estimate.Total()>>20, measured>>20, 100*off, estimate.Parts)
 			if off < -band || off > band {
-				t.Errorf("the estimate of %s is wrong by %+.1f %%; the peak was %s", plan.Bytes(estimate.Total()), 100*off, plan.Bytes(measured))
+				t.Errorf("the estimate of %s is wrong by %+.1f %%; the peak was %s", human.Memory(estimate.Total()), 100*off, human.Memory(measured))
 			}
 		})
 	}

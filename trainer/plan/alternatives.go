@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // alternative is a change of settings that makes a training run fit.
@@ -28,7 +29,7 @@ func (a alternative) String() string {
 	for _, s := range a.settings {
 		parts = append(parts, fmt.Sprintf("%s=%v", s.path, s.value))
 	}
-	return fmt.Sprintf("%s (%s)", strings.Join(parts, " and "), Bytes(a.bytes))
+	return fmt.Sprintf("%s (%s)", strings.Join(parts, " and "), human.Memory(a.bytes))
 }
 
 // refusal returns the error for a training run that does not fit: what needs the memory, and
@@ -37,14 +38,15 @@ func refusal(c contract.TrainingConfig, s Shape, m Machine, d Data, least Plan) 
 	field := blame(c, m, least)
 	e := &contract.Error{
 		Class: contract.ClassResources, Code: "DOES_NOT_FIT", Field: field,
-		Message: fmt.Sprintf("the training needs %s of memory (%s), but can use at most %s of the %s %s", Bytes(least.Estimate.Total()), parts(least.Estimate), Bytes(m.budget()), Bytes(m.Memory), m.MemoryLabel),
+		Message: fmt.Sprintf("the training run needs %s of memory (%s), but can use at most %s of the %s %s",
+			human.Memory(least.Estimate.Total()), parts(least.Estimate), human.Memory(m.budget()), human.Memory(m.Memory), m.MemoryLabel),
 	}
 	fits := alternatives(c, s, m, d)
 	if a, ok := withNative(c, s, m, d); ok {
 		fits = append(fits, a)
 	}
 	if len(fits) == 0 {
-		e.Hint = "no other settings fit either: use a smaller model or a machine with more memory"
+		e.Hint = "no other settings fit either: use a smaller model or a node with more memory"
 		return e
 	}
 	texts, first := make([]string, len(fits)), map[string]any{}
@@ -119,7 +121,7 @@ type change struct {
 	apply    func(c *contract.TrainingConfig, d *Data)
 }
 
-// alternatives lists single changes that make the training fit: of each kind the smallest.
+// alternatives lists single changes that make a training run fit: of each kind the smallest.
 // If no single change does, it returns the first combination that does.
 func alternatives(c contract.TrainingConfig, s Shape, m Machine, d Data) []alternative {
 	try := func(changes ...change) (alternative, bool) {

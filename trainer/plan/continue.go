@@ -43,7 +43,7 @@ func Continue(c contract.Config, document []byte) (contract.TrainingConfig, []Se
 	return Inherit(c, a)
 }
 
-// Inherit takes rank, alpha, rsLoRA and target modules from the adapter that the training
+// Inherit takes rank, alpha, rsLoRA and target modules from the adapter that a training run
 // starts from. c must have its defaults. If the job sets one of them differently, the
 // *contract.Error names the field and both values. Dropout is not taken over.
 func Inherit(c contract.Config, a Adapter) (contract.TrainingConfig, []Setting, error) {

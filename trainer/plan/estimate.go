@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"fmt"
 	"slices"
 )
 
@@ -182,15 +181,4 @@ func (s Shape) roundedValues(tokens int64) int64 {
 func (s Shape) headValues(tokens int64) int64 {
 	rows := min(tokens, max(24, logitValues/int64(s.Vocab)))
 	return rows * int64(s.Vocab+4*s.Hidden)
-}
-
-// Bytes formats a size for messages: "1.9 GiB", "310 MiB".
-func Bytes(n int64) string {
-	switch {
-	case n >= 1<<30:
-		return fmt.Sprintf("%.1f GiB", float64(n)/(1<<30))
-	case n >= 10<<20:
-		return fmt.Sprintf("%.0f MiB", float64(n)/(1<<20))
-	}
-	return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20))
 }

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
 	"github.com/tunemesh/tunemesh/trainer/plan"
 )
 
@@ -83,7 +84,7 @@ func TestAutoFollowsTheMemory(t *testing.T) {
 			}
 			tr := out.Training
 			if tr.BatchSize != c.batch || tr.BasePrecision != c.precision || out.Recompute != c.recompute {
-				t.Errorf("batch %d, %s, recompute %v at %s; want %d, %s, %v", tr.BatchSize, tr.BasePrecision, out.Recompute, plan.Bytes(out.Estimate.Total()), c.batch, c.precision, c.recompute)
+				t.Errorf("batch %d, %s, recompute %v at %s; want %d, %s, %v", tr.BatchSize, tr.BasePrecision, out.Recompute, human.Memory(out.Estimate.Total()), c.batch, c.precision, c.recompute)
 			}
 			if c.config == "" && tr.BatchSize*tr.GradientAccum != 8 {
 				t.Errorf("a step has %d samples, want 8 on every machine", tr.BatchSize*tr.GradientAccum)
@@ -101,12 +102,12 @@ func TestEachAutomaticSettingHasAReason(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := map[string]string{
-		"training.batch_size":            `^8 samples of up to 128 tokens need \d+ MiB of the 14.0 GiB free on this machine$`,
+		"training.batch_size":            `^8 samples of up to 128 tokens need \d+ MiB of the 14 GiB free on this machine$`,
 		"training.gradient_accumulation": `^each step has 8 samples$`,
 		"training.base_precision":        `^same as the stored weights$`,
 		"training.compute":               `^most accurate$`,
 		"training.learning_rate":         `134.5 million parameters \(less than 1 billion\)`,
-		"memory":                         `^\d+ MiB of the 14.0 GiB free on this machine; weights \d+ MiB, activations .*with avx2 kernels on 2 cores$`,
+		"memory":                         `^\d+ MiB of the 14 GiB free on this machine; weights \d+ MiB, activations .*with avx2 kernels on 2 cores$`,
 	}
 	for _, s := range out.Settings {
 		if !regexp.MustCompile(want[s.Field]).MatchString(s.Reason) {
@@ -201,7 +202,7 @@ func TestTheNearestSettingsFit(t *testing.T) {
 		out, err := plan.ChooseSettings(c, s, on(c), plan.Data{Length: length})
 		if err == nil {
 			if float64(out.Estimate.Total()) > memory*gib {
-				t.Fatalf("planned %s of %.1f GiB", plan.Bytes(out.Estimate.Total()), memory)
+				t.Fatalf("planned %s of %.1f GiB", human.Memory(out.Estimate.Total()), memory)
 			}
 			return
 		}

@@ -7,13 +7,14 @@ import (
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // Machine describes the hardware that a training run may use.
 type Machine struct {
 	// Memory in bytes. 0 means unknown: then every training run fits.
 	Memory int64
-	// MemoryLabel completes "14.0 GiB ..." in messages: "free on this machine", "on
+	// MemoryLabel completes "14 GiB ..." in messages: "free on this machine", "on
 	// node n1".
 	MemoryLabel string
 	// Reserved means that Memory is reserved for this training run, which may use all of it.
@@ -100,7 +101,7 @@ const (
 	enoughTokens = 256
 )
 
-// variant is one way to run the training.
+// variant is one way to train.
 type variant struct {
 	micro
 	precision string
@@ -108,7 +109,7 @@ type variant struct {
 }
 
 // ChooseSettings fills in the settings that c leaves open; c must have its defaults. If
-// no variant of the training fits, it returns a *contract.Error that names the field to
+// no variant fits, it returns a *contract.Error that names the field to
 // change and suggests settings that fit.
 func ChooseSettings(c contract.TrainingConfig, s Shape, m Machine, d Data) (Plan, error) {
 	variants := variantsOf(c, s, m, d)
@@ -215,10 +216,10 @@ func (out *Plan) explain(c contract.TrainingConfig, s Shape, m Machine, d Data) 
 	add := func(field, value, format string, args ...any) {
 		out.Settings = append(out.Settings, Setting{field, value, fmt.Sprintf(format, args...)})
 	}
-	size := Bytes(out.Estimate.Total())
+	size := human.Memory(out.Estimate.Total())
 	usage := size + " (no memory limit known)"
 	if m.Memory > 0 {
-		usage = fmt.Sprintf("%s of the %s %s", size, Bytes(m.Memory), m.MemoryLabel)
+		usage = fmt.Sprintf("%s of the %s %s", size, human.Memory(m.Memory), m.MemoryLabel)
 	}
 	length := fmt.Sprintf("%d tokens", d.longest())
 	if d.Assume != "" {
@@ -290,7 +291,7 @@ func parts(e Estimate) string {
 	list := slices.SortedStableFunc(slices.Values(e.Parts), func(a, b Part) int { return cmp.Compare(b.Bytes, a.Bytes) })
 	texts := make([]string, len(list))
 	for i, p := range list {
-		texts[i] = p.Name + " " + Bytes(p.Bytes)
+		texts[i] = p.Name + " " + human.Memory(p.Bytes)
 	}
 	return strings.Join(texts, ", ")
 }

@@ -2,7 +2,7 @@ package plan
 
 import "github.com/tunemesh/tunemesh/api/contract"
 
-// Speed estimates how fast a training runs.
+// Speed estimates how fast a training run is.
 type Speed struct {
 	TokensPerSec float64
 	// Factor is how far the truth may be off: it is very likely between TokensPerSec divided by
@@ -10,7 +10,7 @@ type Speed struct {
 	Factor float64
 }
 
-// What one core computes in a training with the engine native, in floating point operations a
+// What one core computes in a training run with the engine native, in floating point operations a
 // second: with AVX-512 measured on an AMD EPYC (Zen 4), see docs/benchmarks.md.
 var coreSpeed = map[string]float64{"avx512f": 80e9, "avx2": 40e9, PureGo: 1.5e9}
 
@@ -69,7 +69,7 @@ func SpeedOf(p Plan, s Shape, m Machine, capability string, averageTokens float6
 	return Speed{TokensPerSec: speed, Factor: 2}
 }
 
-// TrainingTokens returns how many tokens a training processes if the dataset has that many samples
+// TrainingTokens returns how many tokens a training run processes if the dataset has that many samples
 // and tokens. c must have its defaults and p must be the plan for it.
 func TrainingTokens(c contract.Config, p Plan, samples, tokens float64) float64 {
 	share := max(1-c.Preprocessing.TestFraction-c.Preprocessing.ValidationFraction, 0)

@@ -62,7 +62,7 @@ func TestPeftsPrecisionFollowsTheDevice(t *testing.T) {
 			if _, said := reasons["training.compute"]; said || out.Training.Compute != "" {
 				t.Error("compute is planned, which is for native only")
 			}
-			if !regexp.MustCompile(`GiB of the 24.0 GiB on node gpu-1; .*PyTorch .*`).MatchString(reasons["memory"]) && !strings.Contains(reasons["memory"], "MiB of the 24.0 GiB on node gpu-1") {
+			if !regexp.MustCompile(`GiB of the 24 GiB on node gpu-1; .*PyTorch .*`).MatchString(reasons["memory"]) && !strings.Contains(reasons["memory"], "MiB of the 24 GiB on node gpu-1") {
 				t.Errorf("memory: %q", reasons["memory"])
 			}
 		})

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
 	"github.com/tunemesh/tunemesh/trainer/data/sample"
-	"github.com/tunemesh/tunemesh/trainer/plan"
 	"github.com/tunemesh/tunemesh/trainer/stage/training"
 )
 
@@ -96,9 +96,9 @@ func TestTheEstimateOfTheMemoryAgreesWithThePeak(t *testing.T) {
 			}
 			kib, _ := strconv.ParseInt(string(m[1]), 10, 64)
 			off := float64(estimate)/float64(kib<<10) - 1
-			t.Logf("estimated %s, measured %s: %+.0f %%", plan.Bytes(estimate), plan.Bytes(kib<<10), 100*off)
+			t.Logf("estimated %s, measured %s: %+.0f %%", human.Memory(estimate), human.Memory(kib<<10), 100*off)
 			if off < -0.2 || off > 0.2 {
-				t.Errorf("the estimate of %s is off by %+.0f %%; the peak was %s", plan.Bytes(estimate), 100*off, plan.Bytes(kib<<10))
+				t.Errorf("the estimate of %s is off by %+.0f %%; the peak was %s", human.Memory(estimate), 100*off, human.Memory(kib<<10))
 			}
 		})
 	}
