@@ -16,7 +16,7 @@ var Tasks = []string{"classification", "chat", "summarization", "qa", "extractio
 // TaskAuto stands for the task that fits the data. The dataset stage finds it.
 const TaskAuto = "auto"
 
-// Objectives are the losses that a training can minimize.
+// Objectives are the losses that a training run can minimize.
 var Objectives = []string{"auto", "cross_entropy", "dpo", "orpo", "kto"}
 
 // TargetModules are the modules that LoRA can adapt.
@@ -81,7 +81,7 @@ type PreprocessingConfig struct {
 // TrainingConfig sets how to train.
 type TrainingConfig struct {
 	Method              string   `json:"method,omitempty" doc:"lora trains an adapter, full trains all weights"`
-	Objective           string   `json:"objective,omitempty" doc:"what the training minimizes: auto, cross_entropy, dpo, orpo or kto. auto is dpo for pairs of a chosen and a rejected answer, kto for answers that are marked as good or bad, and otherwise cross_entropy, which learns the answers"`
+	Objective           string   `json:"objective,omitempty" doc:"what training minimizes: auto, cross_entropy, dpo, orpo or kto. auto is dpo for pairs of a chosen and a rejected answer, kto for answers that are marked as good or bad, and otherwise cross_entropy, which learns the answers"`
 	Beta                float64  `json:"beta,omitempty" doc:"for preference training: with dpo and kto, how strongly the model is held to what it was before; with orpo, how much the rejected answers count; default 0.1"`
 	Rank                int      `json:"rank,omitempty" doc:"rank of the LoRA matrices"`
 	Alpha               float64  `json:"alpha,omitempty" doc:"LoRA scaling: the adapter's output is multiplied by alpha/rank; if not set, twice the rank"`
@@ -103,7 +103,7 @@ type TrainingConfig struct {
 	LoggingSteps        int      `json:"logging_steps,omitempty" doc:"steps between training metrics in the log"`
 	EvaluationsPerEpoch int      `json:"evaluations_per_epoch,omitempty" doc:"how often per epoch the validation loss is computed; default 1"`
 	Engine              string   `json:"engine,omitempty" doc:"training engine: auto, native or peft; auto is peft on a GPU, otherwise native" example:"native"`
-	GPUs                int      `json:"gpus,omitempty" doc:"number of GPUs to train on, all in one machine; 0 trains on the CPU. If not set, a GPU is used if a node has one that can train the model"`
+	GPUs                int      `json:"gpus,omitempty" doc:"number of GPUs to train on, all on one node; 0 trains on the CPU. If not set, a GPU is used if a node has one that can train the model"`
 	Workers             int      `json:"workers,omitempty" doc:"worker processes of the engine peft, one GPU each, which split every batch; if not set, one for each GPU"`
 	Sharding            string   `json:"sharding,omitempty" doc:"none: each worker holds the whole model; fsdp: each worker holds a part of it"`
 	MaxEvalSamples      int      `json:"max_eval_samples,omitempty" doc:"maximum number of validation samples for each validation loss, drawn at random"`
@@ -195,7 +195,7 @@ func (c Config) WithDefaults() Config {
 }
 
 // defaults does not set batch size, gradient accumulation and learning rate:
-// trainer/plan derives them from the model and the machine.
+// trainer/plan derives them from the model and the node.
 func (t *TrainingConfig) defaults(g given) {
 	text(&t.Method, "lora")
 	text(&t.Objective, "auto")

@@ -17,5 +17,5 @@ const CodeLossSpike = "LOSS_SPIKE"
 // CodeModelCollapsed is the code of the event for a model whose answers do not depend on the input.
 const CodeModelCollapsed = "MODEL_COLLAPSED"
 
-// DivergenceCodes lists the codes of a training in trouble.
+// DivergenceCodes lists the codes of a training run in trouble.
 var DivergenceCodes = []string{CodeDiverged, CodeLossExploding, CodeLossFlat, CodeThroughputCollapse, CodeStepStalled}

@@ -32,7 +32,7 @@ type EngineManifest struct {
 	Accelerator string            `json:"accelerator"` // the PyTorch build, see TorchBuilds
 	Devices     []string          `json:"devices"`     // found by PyTorch: cpu, cuda, mps
 	Packages    map[string]string `json:"packages"`    // torch: 2.9.0, ...
-	// Notes say what does not work on this machine: "torch sees no CUDA device: ...".
+	// Notes say what does not work on this node: "torch sees no CUDA device: ...".
 	Notes        []string  `json:"notes,omitempty"`
 	Requirements string    `json:"requirements_sha256,omitempty"` // empty if the user made the environment
 	InstalledAt  time.Time `json:"installed_at"`

@@ -9,7 +9,7 @@ import (
 // ServedPrecisions are the precisions that a model can be served in.
 var ServedPrecisions = []string{"auto", "stored", "f32", "bf16", "q8"}
 
-// defaultInferenceAddress is any free port that only this machine can reach.
+// defaultInferenceAddress is any free port that only this node can reach.
 const defaultInferenceAddress = "127.0.0.1:0"
 
 // InferenceConfig sets how the inference stage serves a model.

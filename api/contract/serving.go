@@ -1,11 +1,11 @@
 package contract
 
 // ServingFile is the name of the file in the scratch folder in which the inference stage tells the
-// agent where it answers requests.
+// agent where it takes requests.
 const ServingFile = "serving.json"
 
 // Serving is the content of ServingFile. The agent sends requests as POST to URL, with Secret as
-// bearer token: other users of the machine can reach the address too.
+// bearer token: other users of the node can reach the address too.
 type Serving struct {
 	URL    string `json:"url"`
 	Secret string `json:"secret"`

@@ -3311,7 +3311,7 @@ export interface components {
                 epochs?: number;
                 /** @description how often per epoch the validation loss is computed; default 1 */
                 evaluations_per_epoch?: number;
-                /** @description number of GPUs to train on, all in one machine; 0 trains on the CPU. If not set, a GPU is used if a node has one that can train the model */
+                /** @description number of GPUs to train on, all on one node; 0 trains on the CPU. If not set, a GPU is used if a node has one that can train the model */
                 gpus?: number;
                 /** @description micro-batches per optimizer step; if neither this nor batch_size is set, enough for 8 samples per step */
                 gradient_accumulation?: number;
@@ -3335,7 +3335,7 @@ export interface components {
                  */
                 method?: "lora" | "full";
                 /**
-                 * @description what the training minimizes: auto, cross_entropy, dpo, orpo or kto. auto is dpo for pairs of a chosen and a rejected answer, kto for answers that are marked as good or bad, and otherwise cross_entropy, which learns the answers; default auto
+                 * @description what training minimizes: auto, cross_entropy, dpo, orpo or kto. auto is dpo for pairs of a chosen and a rejected answer, kto for answers that are marked as good or bad, and otherwise cross_entropy, which learns the answers; default auto
                  * @enum {string}
                  */
                 objective?: "auto" | "cross_entropy" | "dpo" | "orpo" | "kto";
