@@ -32,7 +32,8 @@ func newMesh(t *testing.T) mesh {
 	}
 	m := mesh{store, t}
 	weights := api.Artifact{Name: "model.safetensors", Key: "blobs/1", Size: 1000}
-	m.apply(state.CreateModel{Model: api.Model{Name: "base", Files: []api.Artifact{weights, {Name: "config.json", Key: "blobs/2", Size: 7}}}})
+	config := api.Artifact{Name: "config.json", Key: "blobs/2", Size: 7}
+	m.apply(state.CreateModel{Model: api.Model{Name: "base", Files: []api.Artifact{weights, config}}})
 	m.apply(state.CreateDataset{Dataset: api.Dataset{ID: "ds", Name: "t.csv.gz", Size: 50, Owner: anna}})
 	capability := api.Capability{MemoryBytes: 1 << 30, Engines: []api.Engine{{Name: "native", Available: true}}}
 	m.apply(state.UpsertNode{Node: api.Node{ID: "n", Name: "box", Capability: capability}})
@@ -171,8 +172,8 @@ func TestWhatADeploymentReserves(t *testing.T) {
 		{spec: api.DeploymentSpec{Model: "nothing"}, refusal: "there is no such base model"},
 	} {
 		got, _, err := catalog.Deployments{View: m.At(), Leader: m}.Create(c.spec)
-		if !says(err, c.refusal) || err == nil &&
-			(got.Model != "base" || got.Pipeline.Stages[0].Requires.MemoryBytes != c.memory || strings.Join(got.Continues, ",") != c.continues) {
+		if !says(err, c.refusal) || err == nil && (got.Model != "base" || got.Pipeline.Stages[0].Requires.MemoryBytes != c.memory ||
+			strings.Join(got.Continues, ",") != c.continues) {
 			t.Errorf("%+v: %+v, %v", c.spec, got, err)
 		}
 	}

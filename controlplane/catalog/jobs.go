@@ -57,8 +57,8 @@ func Summary(view state.View, leader Leader, j api.Job, progress func(*api.Stage
 	}
 	for _, st := range stages {
 		node, _ := view.Node(st.NodeID)
-		short := api.StageSummary{Name: st.Name, Kind: st.Kind, State: st.State, Attempt: st.Attempt, NodeID: st.NodeID, NodeName: node.Name,
-			StartedAt: st.StartedAt, FinishedAt: st.FinishedAt, MovesAt: st.MovesAt, WaitReason: st.WaitReason}
+		short := api.StageSummary{Name: st.Name, Kind: st.Kind, State: st.State, Attempt: st.Attempt, NodeID: st.NodeID,
+			NodeName: node.Name, StartedAt: st.StartedAt, FinishedAt: st.FinishedAt, MovesAt: st.MovesAt, WaitReason: st.WaitReason}
 		if st.Error != nil {
 			short.Error = st.Error.Message
 		}
@@ -129,8 +129,8 @@ func Failures(view state.View) (out []api.FailureGroup) {
 		g := &out[at[c]]
 		g.Count, g.FirstAt = g.Count+1, d.CreatedAt
 		if len(g.Items) < failedItems {
-			g.Items = append(g.Items, api.FailedItem{JobID: d.JobID, JobName: job.Name, Stage: d.Stage, NodeID: d.NodeID, NodeName: node.Name,
-				Message: d.Error.Message, At: d.CreatedAt})
+			g.Items = append(g.Items, api.FailedItem{JobID: d.JobID, JobName: job.Name, Stage: d.Stage, NodeID: d.NodeID,
+				NodeName: node.Name, Message: d.Error.Message, At: d.CreatedAt})
 		}
 	}
 	slices.SortStableFunc(out, func(a, b api.FailureGroup) int { return cmp.Compare(b.Count, a.Count) })

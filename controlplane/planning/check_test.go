@@ -71,7 +71,9 @@ func TestAPolicyHoldsInEveryConfig(t *testing.T) {
 	m.wantRefused(job(keep), "config.preprocessing.pii", contract.RedactionPolicy)
 	m.wantRefused(job("", configured("preprocessing", keep)), "pipeline.stages[0].config.preprocessing.pii", contract.RedactionPolicy)
 	m.wantRefused(job("null"), "config", "is not a JSON object")
-	for _, own := range []string{``, `{"seed":1}`, `{"Preprocessing":{}}`, `{"preprocessing":null}`, `{"seed":"x","seed":1,"preprocessing":{}}`} {
+	for _, own := range []string{
+		``, `{"seed":1}`, `{"Preprocessing":{}}`, `{"preprocessing":null}`, `{"seed":"x","seed":1,"preprocessing":{}}`,
+	} {
 		c, err := m.planner().Submit(t.Context(), job("", configured("preprocessing", own)))
 		if err != nil {
 			t.Fatalf("%s: %v", own, err)

@@ -71,7 +71,7 @@ func measuredSpeed(view state.View, node, model string, settled plan.Plan) (job 
 			continue
 		}
 		stages, _ := view.Stages(j.ID)
-		i := slices.IndexFunc(stages, func(st api.Stage) bool { return st.Kind == api.KindTraining && st.NodeID == node && st.State.Done() })
+		i := slices.IndexFunc(stages, func(s api.Stage) bool { return s.Kind == api.KindTraining && s.NodeID == node && s.State.Done() })
 		if i < 0 {
 			continue
 		}

@@ -25,7 +25,8 @@ func TestTheTrainingStageRequiresTheConfiguredEngine(t *testing.T) {
 	} {
 		_, stages := m.accepted(c.spec)
 		for _, s := range stages {
-			if want := map[string]string{"training": c.want, "evaluation": "native", "export": "native"}[s.Kind]; s.Requires.Engine != want {
+			want := map[string]string{"training": c.want, "evaluation": "native", "export": "native"}[s.Kind]
+			if s.Requires.Engine != want {
 				t.Errorf("%s: stage %s requires %q, want %q", name, s.Name, s.Requires.Engine, want)
 			}
 		}

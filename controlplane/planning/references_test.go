@@ -21,8 +21,8 @@ func TestStagesInheritTheSettingsOfTheirAdapter(t *testing.T) {
 	if err != nil || len(p.Stages) != 2 || m.adapterReads != 1 {
 		t.Fatalf("%d reads, %+v, %v", m.adapterReads, p, err)
 	}
-	inherited := map[string]string{"init_adapter": first, "rank": "3", "alpha": "5", "use_rslora": "true", "target_modules": "q_proj,v_proj"}
-	for field, want := range inherited {
+	values := map[string]string{"init_adapter": first, "rank": "3", "alpha": "5", "use_rslora": "true", "target_modules": "q_proj,v_proj"}
+	for field, want := range values {
 		if got := settings(p.Stages[1])["training."+field]; !strings.HasPrefix(got, want+": ") {
 			t.Errorf("the plan says %s is %q, want %s", field, got, want)
 		}

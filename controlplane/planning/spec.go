@@ -37,8 +37,8 @@ func Settle(view state.View, spec *api.JobSpec, choose func(named string) (strin
 		return view, err
 	}
 	if known && home != workspace {
-		return view, problem.Field("workspace", "is %s, but dataset %s belongs to %s: upload the file to %s too, or leave the workspace out",
-			workspace, d.ID, home, workspace)
+		return view, problem.Field("workspace",
+			"is %s, but dataset %s belongs to %s: upload the file to %s too, or leave the workspace out", workspace, d.ID, home, workspace)
 	}
 	spec.Workspace, spec.Name = state.StoredHome(workspace), cmp.Or(spec.Name, stem(d.Name))
 	return view.In(workspace), nil

@@ -32,10 +32,12 @@ func TestAPlanSaysThatNoNodeHasTheEngine(t *testing.T) {
 // The plan of a training run is based on the best node that has the engine: on its memory or that of its GPUs.
 func TestPeftIsPlannedForTheBestNodeThatHasIt(t *testing.T) {
 	t4 := api.GPU{Kind: "cuda", Name: "Tesla T4", MemoryBytes: 15 * gib, ComputeCapability: "7.5"}
-	m := newMesh(t, box(512*gib), withPEFT("gpu-1", 64*gib, l4(23*gib), l4(23*gib)), withPEFT("gpu-2", 64*gib, t4), withPEFT("cpu-1", 32*gib))
+	m := newMesh(t, box(512*gib), withPEFT("gpu-1", 64*gib, l4(23*gib), l4(23*gib)),
+		withPEFT("gpu-2", 64*gib, t4), withPEFT("cpu-1", 32*gib))
 
 	cpu, _ := m.accepted(training(`"engine":"peft","gpus":0`))
-	if got := settings(cpu); !strings.HasPrefix(got["training.base_precision"], "f32: ") || !strings.Contains(got["memory"], "64 GiB on node gpu-1") {
+	if got := settings(cpu); !strings.HasPrefix(got["training.base_precision"], "f32: ") ||
+		!strings.Contains(got["memory"], "64 GiB on node gpu-1") {
 		t.Errorf("on the CPU: %v", got)
 	}
 	card, stages := m.accepted(training(``, onGPUs(1)...))
