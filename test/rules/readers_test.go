@@ -19,7 +19,7 @@ var onlyIn = map[string][]string{
 	`\bbuiltin\.Preview\b`:                         {"cmd/tunemesh/child.go"},
 	`\bc\.Reader = reader\.New\(`:                  {"cli/service/server.go"},
 	// The API only copies, hashes and serves stored files. Whoever fetches one elsewhere may be about to parse it.
-	`\.Objects\.(Get|Open)\(`: {"controlplane/inspect/inspect.go", "controlplane/rest/proofs.go", "controlplane/rest/jobfiles.go"},
+	`\.Objects\.(Get|Open)\(`: {"controlplane/inspect/inspect.go", "controlplane/uploads/proofs.go", "controlplane/rest/jobfiles.go"},
 }
 
 func TestAServerParsesNoFilesItself(t *testing.T) {
