@@ -37,7 +37,7 @@ var Stages = map[string]Stage{
 // Preview shows what the stages before training make of a file. Without a ModelDir, it uses the bundled model.
 func Preview(ctx context.Context, o preprocessing.PreviewOptions) (_ *contract.Preview, err error) {
 	if o.ModelDir == "" {
-		if o.ModelDir, err = bundled.Unpack(); err != nil {
+		if o.ModelDir, err = bundled.Unpack(false); err != nil {
 			return nil, err
 		}
 		defer os.RemoveAll(o.ModelDir)

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"strings"
 )
 
 // MiniName is the name of the bundled model in a mesh.
@@ -31,12 +33,23 @@ func Mini() fs.FS {
 	return mini
 }
 
-// Unpack copies the bundled model to a new temporary folder, which the caller must remove.
-func Unpack() (dir string, err error) {
+// Unpack copies the bundled model to a new temporary folder, which the caller must remove. The weights are 98 % of
+// its size, and only training and inference need them.
+func Unpack(withWeights bool) (dir string, err error) {
 	if dir, err = os.MkdirTemp("", "tunemesh-mini-"); err != nil {
 		return "", err
 	}
-	if err := os.CopyFS(dir, Mini()); err != nil {
+	err = fs.WalkDir(Mini(), ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() || !withWeights && strings.HasSuffix(name, ".safetensors") {
+			return err
+		}
+		data, err := fs.ReadFile(Mini(), name)
+		if err != nil {
+			return err
+		}
+		return os.WriteFile(filepath.Join(dir, name), data, 0o644)
+	})
+	if err != nil {
 		return "", errors.Join(fmt.Errorf("unpack the bundled model: %w", err), os.RemoveAll(dir))
 	}
 	return dir, nil

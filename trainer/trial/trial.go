@@ -91,7 +91,7 @@ func Main(w io.Writer) int {
 // step trains two LoRA updates on one batch. The first one is a warm-up, the second one is
 // measured. If the loss does not fall, the machine computes incorrectly.
 func step(ctx context.Context) (out Result, err error) {
-	dir, err := bundled.Unpack()
+	dir, err := bundled.Unpack(true)
 	if err != nil {
 		return out, err
 	}
