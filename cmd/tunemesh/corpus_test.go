@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/tunemesh/tunemesh/api"
@@ -131,7 +132,7 @@ func (o outcome) agrees(t *testing.T, who string, p *contract.Preview) {
 // table says. To write the table anew: TUNEMESH_UPDATE=1 go test ./cmd/tunemesh -run Corpus
 func TestTheCorpusHasItsOutcomes(t *testing.T) {
 	t.Parallel()
-	mesh := startMesh(t)
+	mesh, update := startMesh(t), os.Getenv("TUNEMESH_UPDATE") != ""
 	readme, err := os.ReadFile(filepath.Join(corpus, "README.md"))
 	if err != nil {
 		t.Fatal(err)
@@ -145,13 +146,16 @@ func TestTheCorpusHasItsOutcomes(t *testing.T) {
 		name := strings.Trim(cells[0], " `")
 		known[name] = true
 		t.Run(name, func(t *testing.T) {
+			if !update {
+				t.Parallel()
+			}
 			data, err := os.ReadFile(filepath.Join(corpus, name))
 			if err != nil {
 				t.Fatal(err)
 			}
 			o := stagesOn(t, name, data)
 			row := "| `" + name + "` | " + strings.TrimSpace(cells[1]) + " | " + strings.Join(o.cells(), " | ") + " |"
-			if os.Getenv("TUNEMESH_UPDATE") != "" {
+			if update {
 				lines[i] = row
 			} else if row != before {
 				t.Errorf("got\n%s\nwant\n%s", row, before)
@@ -179,7 +183,7 @@ func TestTheCorpusHasItsOutcomes(t *testing.T) {
 			t.Errorf("%s is not in the table", f.Name())
 		}
 	}
-	if os.Getenv("TUNEMESH_UPDATE") != "" {
+	if update {
 		if err := os.WriteFile(filepath.Join(corpus, "README.md"), []byte(strings.Join(lines, "\n")), 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -193,9 +197,14 @@ func titleOf(said string) string {
 	return problem.Title
 }
 
+// previewing keeps parallel tests from filling the queue of the server's readers.
+var previewing sync.Mutex
+
 // previewByAPI uploads a file and requests its preview. It returns nil if the upload is refused.
 func previewByAPI(t *testing.T, m mesh, name string, data []byte) *contract.Preview {
 	t.Helper()
+	previewing.Lock()
+	defer previewing.Unlock()
 	status, response := m.post(t, "datasets?name="+url.QueryEscape(name), string(data))
 	if status >= 300 {
 		return nil

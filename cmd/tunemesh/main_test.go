@@ -66,6 +66,7 @@ func startMesh(t *testing.T, flags ...string) mesh {
 	root := newRoot()
 	root.SetOut(w)
 	args := append([]string{"dev", "--data-dir", m.dir, "--http-addr", "127.0.0.1:0", "--raft-addr", "127.0.0.1:0"}, flags...)
+	args = append(args, "--log-level", "error")
 	ended := make(chan int, 1)
 	go func() {
 		ended <- app.Run(t.Context(), root, args, w)
