@@ -31,6 +31,8 @@ type mesh struct {
 	t    *testing.T
 	now  time.Time
 	root api.Token // an admin's token without an account
+	// meanwhile runs once, after a rule has decided and before its command is applied.
+	meanwhile func()
 }
 
 func newMesh(t *testing.T) *mesh {
@@ -53,6 +55,10 @@ func newMesh(t *testing.T) *mesh {
 }
 
 func (m *mesh) Apply(_ context.Context, c state.Command) (state.Result, error) {
+	if f := m.meanwhile; f != nil {
+		m.meanwhile = nil
+		f()
+	}
 	entry, err := state.Encode(c)
 	if err != nil {
 		return state.Result{}, err

@@ -6,6 +6,8 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/accounts"
+	"github.com/tunemesh/tunemesh/controlplane/auth"
+	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
 // Anna manages the workspace vision, and can only read in the default one.
@@ -20,20 +22,24 @@ func TestAViewHasOnlyTheWorkspacesOfItsCaller(t *testing.T) {
 	token := func(by api.Token, role api.Role, workspace string) api.Token {
 		return m.caller(m.token(by, api.TokenRequest{Role: role, Workspace: workspace}))
 	}
+	secret, limited := auth.NewToken("limited", api.RoleAdmin, m.now) // the API makes no such token
+	limited.UserID, limited.Workspace = admin.UserID, "vision"
+	m.apply(state.CreateToken{Token: limited})
 	const both = "default vision"
 	for name, c := range map[string]struct {
 		caller api.Token
 		want   [3]string // the workspaces to read, to change and to manage
 	}{
-		"nobody":                           {api.Token{}, [3]string{}},
-		"a disabled user":                  {gone, [3]string{}},
-		"an admin":                         {admin, [3]string{both, both, both}},
-		"an admin's token to read":         {token(admin, api.RoleViewer, ""), [3]string{both}},
-		"an admin's token for a workspace": {token(admin, api.RoleUser, "vision"), [3]string{"vision", "vision"}},
-		"a member":                         {anna, [3]string{both, "vision", "vision"}},
-		"a member's token":                 {token(anna, api.RoleUser, ""), [3]string{both, "vision"}},
-		"a token that a limited one made":  {token(token(anna, api.RoleUser, "vision"), api.RoleViewer, ""), [3]string{"vision"}},
-		"a program":                        {token(m.root, api.RoleUser, ""), [3]string{"default", "default"}},
+		"nobody":                            {api.Token{}, [3]string{}},
+		"a disabled user":                   {gone, [3]string{}},
+		"an admin":                          {admin, [3]string{both, both, both}},
+		"an admin's token to read":          {token(admin, api.RoleViewer, ""), [3]string{both}},
+		"an admin's token for a workspace":  {token(admin, api.RoleUser, "vision"), [3]string{"vision", "vision"}},
+		"a limited token of the role admin": {m.caller(secret), [3]string{"vision", "vision"}},
+		"a member":                          {anna, [3]string{both, "vision", "vision"}},
+		"a member's token":                  {token(anna, api.RoleUser, ""), [3]string{both, "vision"}},
+		"a token that a limited one made":   {token(token(anna, api.RoleUser, "vision"), api.RoleViewer, ""), [3]string{"vision"}},
+		"a program":                         {token(m.root, api.RoleUser, ""), [3]string{"default", "default"}},
 	} {
 		var got [3]string
 		for i, need := range []api.Role{api.RoleViewer, api.RoleUser, api.RoleAdmin} {

@@ -98,6 +98,16 @@ func TestAccessEndsWithThePasswordAndTheAccount(t *testing.T) {
 	m.want("a request that began earlier", m.StillAllowed(anna), "401")
 }
 
+func TestAccessEndsWhileThePasswordIsChecked(t *testing.T) {
+	t.Parallel()
+	m, ctx := newMesh(t), t.Context()
+	m.account(api.UserRequest{Email: annas})
+	m.meanwhile = func() { must(m.ChangeUser(ctx, m.root, annas, api.UserChange{Password: new("another long password")})) }
+	if _, err := m.Login(ctx, stranger, api.LoginRequest{Email: annas, Password: password}); err == nil {
+		t.Error("the old password opens a session")
+	}
+}
+
 func TestASessionEndsWithTheTokenThatOpenedIt(t *testing.T) {
 	t.Parallel()
 	m := newMesh(t)
