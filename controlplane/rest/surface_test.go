@@ -239,7 +239,7 @@ func TestUnknownPathsAndMethodsAreRefused(t *testing.T) {
 		method, path string
 		want         int
 	}{
-		{"GET", "/", 404}, {"GET", "/v1", 404}, {"GET", "/api/v1/nothing", 404}, {"DELETE", "/api/v1/jobs", 405}, {"PUT", "/api/v1/jobs/1", 405}, {"POST", "/v1/chat/completions", 404}, {"POST", "/healthz", 405}, {"GET", "/api/v1/jobs/", 404},
+		{"GET", "/nothing", 404}, {"GET", "/v1", 404}, {"GET", "/api/v1/nothing", 404}, {"DELETE", "/api/v1/jobs", 405}, {"PUT", "/api/v1/jobs/1", 405}, {"POST", "/v1/chat/completions", 404}, {"POST", "/healthz", 405}, {"GET", "/api/v1/jobs/", 404},
 	} {
 		resp := m.send(t, c.method, c.path, m.tokens[api.RoleAdmin], "")
 		var p api.Problem
