@@ -70,7 +70,7 @@ func (s *Agents) awaitChange(ctx, poll context.Context, id string, have uint64) 
 // assign returns everything that a node needs to run an attempt. urls has those that are signed
 // already, by bucket and key, because attempts share datasets and models.
 func (s *Agents) assign(ctx context.Context, view state.View, a api.Attempt, urls map[[2]string]string) (api.Assignment, error) {
-	out, stage, err := s.c.Input(view, a)
+	out, stage, err := Input(view, a)
 	if err != nil {
 		return out, err
 	}

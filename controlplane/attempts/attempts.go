@@ -51,8 +51,6 @@ type Config struct {
 	Dispatch Dispatch
 	Events   events.Log
 	Files    uploads.Files
-	// Input returns the input of an attempt, without URLs, and its stage.
-	Input func(state.View, api.Attempt) (api.Assignment, api.Stage, error)
 	// Observe is called with events that the log has stored.
 	Observe func([]api.Event)
 	// Gossip returns the peers and the keys with which agents join the gossip.

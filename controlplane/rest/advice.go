@@ -10,7 +10,9 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/advice"
+	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/events"
+	"github.com/tunemesh/tunemesh/controlplane/live"
 	"github.com/tunemesh/tunemesh/controlplane/problem"
 )
 
@@ -34,11 +36,8 @@ func (s *Server) adviceRoutes() {
 
 // advisor advises the caller.
 func (s *Server) advisor(ctx context.Context) advice.Advisor {
-	return advice.Advisor{Planner: s.planner(ctx, s.view(ctx)), Data: s.inspector(ctx), Previews: s.Reader.Previews(), Curves: s.readNoted,
-		LastEvents: func(ctx context.Context, job string, fence uint64, n int) ([]api.Event, error) {
-			last, err := s.Events.LastOf(ctx, job, events.Source(fence), n)
-			return last, eventsError(err)
-		}}
+	return advice.Advisor{Planner: s.planner(ctx, s.view(ctx)), Data: s.inspector(ctx), Previews: s.Reader.Previews(),
+		Curves: s.live.CurvesAndNotes, LastEvents: events.Projection{Log: s.Events}.Last}
 }
 
 type detectIn struct{ Body api.TaskRequest }
@@ -78,14 +77,14 @@ func (s *Server) streamAnswer(w http.ResponseWriter, r *http.Request) error {
 	if answer == nil {
 		return problem.NotFound("there is no answer %q: ask for the advice again", r.PathValue("id"))
 	}
-	end, err := s.openStream(r)
+	end, err := s.live.Admit(auth.Caller(r.Context()).ID)
 	if err != nil {
 		return err
 	}
 	defer end()
 	ctx, stop := s.untilClose(r.Context())
 	defer stop()
-	lines, control := wantsLines(r), http.NewResponseController(w)
+	lines, control := live.WantsLines(r), http.NewResponseController(w)
 	w.Header().Set("Content-Type", map[bool]string{true: "application/x-ndjson", false: "text/event-stream"}[lines])
 	w.Header().Set("Cache-Control", "no-store")
 	send := func(p api.AnswerPiece) error {

@@ -56,7 +56,7 @@ type heartbeatIn struct {
 func (s *Server) heartbeat(ctx context.Context, in *heartbeatIn) (*one[api.HeartbeatReply], error) {
 	reply, err := s.agents.Heartbeat(ctx, callingNode(ctx), in.ID, in.Body)
 	if err == nil {
-		s.loads.add(in.ID, in.Body.Load, s.Clock())
+		s.live.Loads.Add(in.ID, in.Body.Load, s.Clock())
 	}
 	return respond(reply, err)
 }

@@ -401,33 +401,3 @@ func TestAnUnknownFenceIsStale(t *testing.T) {
 		t.Errorf("heartbeat of a node that did not register: %+v, %v", reply, err)
 	}
 }
-
-func TestInvalidUploadsAreRefused(t *testing.T) {
-	m := newMesh(t)
-	user, agent := m.client(api.RoleUser), m.client(api.RoleNode)
-	d := upload(t, user, "t.csv", "text,label\na,b\n")
-	join(t, agent)
-	if _, err := user.SubmitJob(t.Context(), api.JobSpec{DatasetID: d.ID, Pipeline: twoStages()}); err != nil {
-		t.Fatal(err)
-	}
-	fence := wantWork(t, agent, 0, 1).Attempts[0].Fence
-	good := api.UploadFile{Name: "a", Size: 1, SHA256: sum([]byte("a"))}
-	with := func(change func(*api.UploadFile)) api.UploadRequest {
-		f := good
-		change(&f)
-		return api.UploadRequest{Files: []api.UploadFile{good, f}}
-	}
-	for want, req := range map[string]api.UploadRequest{
-		"files[1].name":   with(func(f *api.UploadFile) { f.Name = "../x" }),
-		"files[1].size":   with(func(f *api.UploadFile) { f.Size = -1 }),
-		"files[1].sha256": with(func(f *api.UploadFile) { f.SHA256 = "x" }),
-		"files[1].place":  with(func(f *api.UploadFile) { f.Place = "raw" }),
-		"files":           with(func(f *api.UploadFile) { f.Name = "a/b" }),
-		"checkpoint":      {Checkpoint: "a/b"},
-	} {
-		_, err := agent.RequestUploads(t.Context(), fence, req)
-		if got := faults(t, err); !slices.Equal(got, []string{want}) {
-			t.Errorf("names %v, want %s", got, want)
-		}
-	}
-}

@@ -2,12 +2,10 @@ package rest
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net/http"
 	"net/netip"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -16,7 +14,6 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/accounts"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
-	"github.com/tunemesh/tunemesh/controlplane/problem"
 )
 
 // callerAddress returns the address of the client that sent a request. For a request that another
@@ -51,24 +48,6 @@ func (s *Server) wrongToken(r *http.Request) time.Duration {
 	return s.accounts.WrongToken(callerAddress(r))
 }
 
-// streamCounts counts the open streams of each token.
-type streamCounts struct {
-	mu   sync.Mutex
-	open map[string]int
-}
-
-// errAccessEnded ends a stream whose caller may not read it any more.
-var errAccessEnded = errors.New("the caller has lost access")
-
-// mayStay returns an error if the caller's token was revoked or has expired, or if their account was
-// disabled, since the request began. Streams ask it before they send more.
-func (s *Server) mayStay(ctx context.Context) error {
-	if !s.accounts.Active(auth.Caller(ctx)) {
-		return errAccessEnded
-	}
-	return nil
-}
-
 // stillAllowed returns an error if the caller has lost access or a role since the request began.
 func (s *Server) stillAllowed(ctx context.Context) error {
 	return s.accounts.StillAllowed(auth.Caller(ctx))
@@ -91,35 +70,4 @@ func (c checkedReader) Read(b []byte) (int, error) {
 		return 0, refused
 	}
 	return n, err
-}
-
-// openStream counts a stream until end is called. It fails if the caller has too many.
-func (s *Server) openStream(r *http.Request) (end func(), err error) {
-	caller, c := auth.Caller(r.Context()).ID, &s.streamsOf
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.open[caller] >= s.MaxCallerStreams {
-		p := problem.New(http.StatusTooManyRequests, api.ProblemTooMany, "this token has %d open event streams, which is the limit", c.open[caller])
-		p.Hint = "close some of them, or use a token of its own for each person and program"
-		return nil, p
-	}
-	select {
-	case s.streams <- struct{}{}:
-	default:
-		return nil, problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "too many open event streams: the limit is %d", cap(s.streams))
-	}
-	if c.open == nil {
-		c.open = map[string]int{}
-	}
-	c.open[caller]++
-	s.metrics.streams.Inc()
-	return func() {
-		s.metrics.streams.Dec()
-		<-s.streams
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if c.open[caller]--; c.open[caller] == 0 {
-			delete(c.open, caller)
-		}
-	}, nil
 }

@@ -1,7 +1,6 @@
 package rest
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,7 +8,6 @@ import (
 	"net/http"
 	"reflect"
 	"slices"
-	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/oklog/ulid/v2"
@@ -19,6 +17,7 @@ import (
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/catalog"
 	"github.com/tunemesh/tunemesh/controlplane/problem"
+	"github.com/tunemesh/tunemesh/controlplane/serve"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
@@ -84,7 +83,7 @@ func (s *Server) createDeployment(ctx context.Context, in *createDeploymentIn) (
 }
 
 func (s *Server) deployments(view state.View) catalog.Deployments {
-	return catalog.Deployments{View: view, Leader: s.Dispatch, Ready: s.relay.ready}
+	return catalog.Deployments{View: view, Leader: s.Dispatch, Ready: s.relay.Ready}
 }
 
 var deploymentOrder = order[api.Deployment]{id: func(d api.Deployment) string { return d.ID }, usual: "-created_at", by: map[string]func(api.Deployment) string{
@@ -120,7 +119,7 @@ func (s *Server) deleteDeployment(ctx context.Context, in *idIn) (*one[api.Deplo
 		if _, err := s.Raft.Apply(ctx, state.CancelJob{JobID: in.ID, By: auth.Caller(ctx).Name, At: s.Clock().UTC()}); err != nil {
 			return nil, err
 		}
-		s.relay.forget(in.ID)
+		s.relay.Forget(in.ID)
 	}
 	return respond(s.deployments(s.view(ctx)).Get(in.ID))
 }
@@ -147,46 +146,10 @@ func (s *Server) chat(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := s.untilClose(r.Context())
 	defer cancel()
-	out, err := s.exchange(ctx, id, body)
-	if errors.Is(err, errNotReady) {
+	err = s.relay.Forward(ctx, w, id, body)
+	if errors.Is(err, serve.ErrNotReady) {
 		d, _ := s.deployments(s.view(ctx)).Get(id)
 		return problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "deployment %s is still starting: %s", id, d.Reason)
 	}
-	if err != nil {
-		return err
-	}
-	defer context.AfterFunc(ctx, out.abort)()
-	err = copyAnswer(w, out, s.StreamWriteTime)
-	out.done <- err
-	if err != nil {
-		panic(http.ErrAbortHandler) // the client must notice that the answer is not complete
-	}
-	return nil
-}
-
-// copyAnswer sends each piece of an answer as soon as it arrives.
-func copyAnswer(w http.ResponseWriter, a answer, limit time.Duration) error {
-	rc := http.NewResponseController(w)
-	defer func() { _ = rc.SetWriteDeadline(time.Time{}) }()
-	w.Header().Set("Content-Type", a.kind)
-	w.Header().Set("Cache-Control", "no-cache, no-transform")
-	w.Header().Set("X-Accel-Buffering", "no") // otherwise nginx buffers the pieces
-	w.WriteHeader(a.status)
-	buffer := make([]byte, 16<<10)
-	for {
-		n, err := a.body.Read(buffer)
-		if n > 0 {
-			_ = rc.SetWriteDeadline(time.Now().Add(limit))
-			_, failed := w.Write(buffer[:n])
-			if failed = cmp.Or(failed, rc.Flush()); failed != nil {
-				return failed
-			}
-		}
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-	}
+	return abortIfBroken(err)
 }

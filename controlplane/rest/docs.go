@@ -75,7 +75,7 @@ func (s *Server) plainRoutes() error {
 		need = auth.Public
 	}
 	s.plain("/metrics", need, func(w http.ResponseWriter, r *http.Request) {
-		s.metrics.prune()
+		s.metrics.Prune()
 		promhttp.HandlerFor(s.metricsFor(r.Context()), promhttp.HandlerOpts{}).ServeHTTP(w, r)
 	})
 	return nil

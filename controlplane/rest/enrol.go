@@ -68,7 +68,7 @@ func (s *Server) removeNode(ctx context.Context, in *removeNodeIn) (*done, error
 	defer s.exclude(ctx, in.ID)()
 	_, err := s.Raft.Apply(ctx, in.guard(state.KindNode, in.ID, state.RemoveNode{NodeID: in.ID, Force: in.Force, At: s.Clock().UTC()}))
 	if err == nil {
-		s.loads.forget(in.ID)
+		s.live.Loads.Forget(in.ID)
 	}
 	return nil, err
 }

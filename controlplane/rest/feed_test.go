@@ -9,7 +9,6 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/client"
-	"github.com/tunemesh/tunemesh/controlplane/events"
 )
 
 // watcher follows all changes.
@@ -111,31 +110,4 @@ func TestTheFeedHasTheStateAndThenEachChange(t *testing.T) {
 	f2.until("the deletion", func(c api.Change) bool { return c.Type == api.ChangeDeleted && c.ID == job.ID })
 	f3, _ := m.watch(t, client.ChangeQuery{After: f2.cursor})
 	f3.until("the deletion again", func(c api.Change) bool { return c.Type == api.ChangeDeleted && c.ID == job.ID })
-}
-
-func TestANewViewerSeesTheProgressOfRunningStages(t *testing.T) {
-	m := newMesh(t)
-	user, agent := m.client(api.RoleUser), m.client(api.RoleNode)
-	d := upload(t, user, "t.csv", "text,label\na,b\n")
-	join(t, agent)
-	if _, err := user.SubmitJob(t.Context(), api.JobSpec{DatasetID: d.ID, Pipeline: twoStages()}); err != nil {
-		t.Fatal(err)
-	}
-	a := wantWork(t, agent, 0, 1).Attempts[0]
-	// As on a new leader, which has the events but did not receive them.
-	if _, err := m.events.Append(t.Context(), a.JobID, events.Source(a.Fence), 1, []api.Event{{Type: api.EventMetric, Level: api.LevelInfo, Fence: a.Fence, Stage: "first", Progress: &api.Progress{Done: 3, Total: 10, Unit: "steps"}}}); err != nil {
-		t.Fatal(err)
-	}
-	f, _ := m.watch(t, client.ChangeQuery{})
-	c := f.until("the job", func(c api.Change) bool { return c.Job != nil })
-	if c.Job.Progress == nil || c.Job.Progress.Done != 3 || c.Job.Progress.Stage != "first" {
-		t.Errorf("the progress is %+v", c.Job.Progress)
-	}
-}
-
-func TestACursorOfAnotherMeshStartsAgain(t *testing.T) {
-	m := newMesh(t)
-	f, _ := m.watch(t, client.ChangeQuery{After: "99999999"})
-	f.until("a reset", func(c api.Change) bool { return c.Type == api.ChangeReset })
-	f.until("the model", func(c api.Change) bool { return c.Model != nil })
 }

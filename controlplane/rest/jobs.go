@@ -8,18 +8,16 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/controlplane/attempts"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/catalog"
 	"github.com/tunemesh/tunemesh/controlplane/problem"
+	"github.com/tunemesh/tunemesh/controlplane/secrets"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
 func (s *Server) detail(ctx context.Context, id string) (api.JobDetail, error) {
 	return catalog.Job(s.view(ctx), s.Dispatch, id)
-}
-
-func (s *Server) summarize(ctx context.Context, view state.View, j api.Job) api.JobSummary {
-	return catalog.Summary(view, s.Dispatch, j, func(st *api.Stage) *api.JobProgress { return s.running.of(ctx, s.Events, st) })
 }
 
 type getJobIn struct {
@@ -103,7 +101,7 @@ func (s *Server) listJobs(ctx context.Context, in *listJobsIn) (*listOut[api.Job
 	view := s.view(ctx)
 	items := make([]api.JobSummary, len(found.Body.Items))
 	for i, job := range found.Body.Items {
-		items[i] = s.summarize(ctx, view, job)
+		items[i] = s.live.Summary(ctx, view, job)
 	}
 	out := listed(items)
 	out.Body.Next = found.Body.Next
@@ -290,4 +288,25 @@ type deadLettersIn struct {
 func (s *Server) listDeadLetters(ctx context.Context, in *deadLettersIn) (*listOut[api.DeadLetter], error) {
 	view := s.view(ctx)
 	return deadLetterOrder.page(s.withInput(ctx, view, only(view.DeadLetters(""), ofStage(in.Stage))), in.ListParams)
+}
+
+// withInput adds the input of the last attempt to each dead letter, so that a user can
+// reproduce it.
+func (s *Server) withInput(ctx context.Context, view state.View, letters []api.DeadLetter) []api.DeadLetter {
+	out := make([]api.DeadLetter, 0, len(letters))
+	for _, l := range letters {
+		if a, err := view.Attempt(l.Fence); err == nil {
+			if input, _, err := attempts.Input(view, a); err == nil {
+				input.Config, input.Stage.Config = secrets.Hide(input.Config), secrets.Hide(input.Stage.Config)
+				if !s.readsData(ctx, l.JobID) {
+					for stage, output := range input.PreviousOutput {
+						input.PreviousOutput[stage] = catalog.WithoutData(output)
+					}
+				}
+				l.Input = &input
+			}
+		}
+		out = append(out, l)
+	}
+	return out
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/http"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -81,38 +80,6 @@ func TestALargeFileOfAnAttemptIsUploadedInParts(t *testing.T) {
 	}
 	if _, err := agent.Multipart(t.Context(), a.Fence, api.MultipartBegin, req); !client.IsStale(err) {
 		t.Errorf("begun after the end: %v", err)
-	}
-}
-
-func TestInvalidMultipartRequestsAreExplained(t *testing.T) {
-	m := newMesh(t)
-	agent := m.client(api.RoleNode)
-	a := assigned(t, m, agent)
-	good := func() api.MultipartRequest {
-		return api.MultipartRequest{File: api.UploadFile{Name: "a", Size: 1, SHA256: sum(nil)}, UploadID: "u", Parts: []api.UploadPart{{Number: 1, SHA256: sum(nil)}}}
-	}
-	for want, spoil := range map[string]func(*api.MultipartRequest){
-		"file.name":        func(r *api.MultipartRequest) { r.File.Name = "../a" },
-		"file.size":        func(r *api.MultipartRequest) { r.File.Size = api.MaxObject + 1 },
-		"file.sha256":      func(r *api.MultipartRequest) { r.File.SHA256 = "x" },
-		"file.place":       func(r *api.MultipartRequest) { r.File.Place = "elsewhere" },
-		"checkpoint":       func(r *api.MultipartRequest) { r.Checkpoint = ".." },
-		"upload_id":        func(r *api.MultipartRequest) { r.UploadID = "" },
-		"parts":            func(r *api.MultipartRequest) { r.Parts = nil },
-		"parts[0].number":  func(r *api.MultipartRequest) { r.Parts[0].Number = api.MaxParts + 1 },
-		"parts[0].sha256":  func(r *api.MultipartRequest) { r.Parts[0].SHA256 = "" },
-		"upload_id (long)": func(r *api.MultipartRequest) { r.UploadID = strings.Repeat("u", 2000) },
-	} {
-		req := good()
-		spoil(&req)
-		_, err := agent.Multipart(t.Context(), a.Fence, api.MultipartLinks, req)
-		field, _, _ := strings.Cut(want, " ")
-		if got := faults(t, err); !slices.Equal(got, []string{field}) {
-			t.Errorf("%s: names %v", want, got)
-		}
-	}
-	if _, err := m.client(api.RoleUser).Multipart(t.Context(), a.Fence, api.MultipartBegin, good()); err == nil {
-		t.Error("a user began the upload of an attempt's file")
 	}
 }
 

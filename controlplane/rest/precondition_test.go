@@ -80,3 +80,14 @@ func TestAReadCanWaitForTheEndOfAJob(t *testing.T) {
 		t.Errorf("connected again after the end: %s", resp.Status)
 	}
 }
+
+// lastID returns the id of the last event in a stream.
+func lastID(t *testing.T, stream string) string {
+	t.Helper()
+	i := strings.LastIndex(stream, "id: ")
+	if i < 0 {
+		t.Fatalf("no id in %q", stream)
+	}
+	id, _, _ := strings.Cut(stream[i+4:], "\n")
+	return id
+}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/consensus"
+	"github.com/tunemesh/tunemesh/controlplane/events"
 	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/reader"
 	"github.com/tunemesh/tunemesh/controlplane/shape"
@@ -72,6 +73,8 @@ func (s *Server) asProblem(err error) error {
 		return p
 	case errors.Is(err, consensus.ErrOverloaded):
 		return problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "the server is overloaded")
+	case errors.Is(err, events.ErrAway), errors.Is(err, events.ErrClosed):
+		return problem.Unavailable("the event store does not respond: try again")
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "the server did not finish in time")
 	}

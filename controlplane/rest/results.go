@@ -3,7 +3,6 @@ package rest
 import (
 	"context"
 	"net/http"
-	"slices"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -32,35 +31,8 @@ type metricsIn struct {
 }
 
 func (s *Server) getMetrics(ctx context.Context, in *metricsIn) (*listOut[api.Curve], error) {
-	names := distinct(in.Names)
-	if len(names) == 0 {
-		names = []string{"loss", "eval_loss"}
-	}
-	var out []api.Curve
-	jobs := distinct(in.Jobs)
-	for _, id := range jobs {
-		if _, err := s.view(ctx).Job(id); err != nil {
-			return nil, err
-		}
-		list, err := s.readCurves(ctx, id, names, in.Points)
-		if err != nil {
-			return nil, err
-		}
-		for _, c := range list {
-			out = append(out, thin(c, max(4, maxJobPoints/len(jobs)/len(list))))
-		}
-	}
-	return listed(out), nil
-}
-
-// distinct returns a short list without its repetitions, each of which would make the answer larger.
-func distinct(list []string) (out []string) {
-	for _, item := range list {
-		if !slices.Contains(out, item) {
-			out = append(out, item)
-		}
-	}
-	return out
+	curves, err := s.live.Curves(ctx, s.view(ctx), in.Jobs, in.Names, in.Points)
+	return listed(curves), err
 }
 
 type comparisonIn struct {

@@ -20,8 +20,11 @@ import (
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/events"
 	"github.com/tunemesh/tunemesh/controlplane/inspect"
+	"github.com/tunemesh/tunemesh/controlplane/live"
+	"github.com/tunemesh/tunemesh/controlplane/metrics"
 	"github.com/tunemesh/tunemesh/controlplane/quota"
 	"github.com/tunemesh/tunemesh/controlplane/reader"
+	"github.com/tunemesh/tunemesh/controlplane/serve"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 	"github.com/tunemesh/tunemesh/controlplane/uploads"
 	"github.com/tunemesh/tunemesh/controlplane/wording"
@@ -50,9 +53,7 @@ type Raft interface {
 // Dispatch is the leader's scheduling loop. *dispatch.Dispatcher implements it.
 type Dispatch interface {
 	attempts.Dispatch
-	WaitReason(jobID, stage string) string
-	// FillStage sets the fields of a running stage that only the leader knows.
-	FillStage(s *api.Stage)
+	live.Leader
 }
 
 // Config configures a Server. Raft, Store, Dispatch, Events and Objects are required.
@@ -165,29 +166,23 @@ type Server struct {
 	Raft  scopedRaft
 	whole *state.Store // of all workspaces
 
-	mux       *http.ServeMux
-	api       huma.API            // of people
-	internal  huma.API            // of agents and servers
-	queries   map[string][]string // query parameters of each route, by pattern
-	rules     auth.Rules
-	metrics   *metrics
-	proxy     *leaderProxy
-	handler   http.Handler
-	streams   chan struct{} // one element per open stream
-	streamsOf streamCounts
-	unsent    connlimit.Unsent
-	files     *inspect.Files
-	accounts  *accounts.Service
-	ui        *ui.UI
-	running   *progress
-	feed      *feed
-	curves    *curveCache
-	loads     loads
-	relay     relay
+	mux      *http.ServeMux
+	api      huma.API            // of people
+	internal huma.API            // of agents and servers
+	queries  map[string][]string // query parameters of each route, by pattern
+	rules    auth.Rules
+	metrics  *requestMetrics
+	proxy    *leaderProxy
+	handler  http.Handler
+	unsent   connlimit.Unsent
+	files    *inspect.Files
+	accounts *accounts.Service
+	ui       *ui.UI
+	live     *live.Hub
+	relay    *serve.Relay
 
 	closing      context.Context // done when streams and long polls must end
 	close        context.CancelFunc
-	chunks       *chunkCache
 	decompressor decompressor
 	leadership   leadershipWatch
 	agents       *attempts.Agents
@@ -201,17 +196,12 @@ func New(c Config) (*Server, error) {
 	if c.Raft == nil || c.Store == nil || c.Dispatch == nil || c.Events == nil || c.Objects == nil {
 		return nil, errors.New("rest: Raft, Store, Dispatch, Events and Objects are required")
 	}
-	s := &Server{Config: c.withDefaults(), whole: c.Store, mux: http.NewServeMux(), rules: auth.Rules{}, chunks: newChunkCache(), running: newProgress(), curves: newCurveCache()}
+	s := &Server{Config: c.withDefaults(), whole: c.Store, mux: http.NewServeMux(), rules: auth.Rules{}}
 	s.Raft = scopedRaft{c.Raft, s.view, s.stillAllowed}
 	s.accounts = accounts.New(accounts.Config{
 		Store: c.Store, Raft: s.Raft, Cluster: c.Cluster, Passwords: auth.NewPasswords(), Clock: s.Clock, Log: s.Log,
 	})
-	if c.Leader != nil {
-		s.Dispatch = &mirror{leader: c.Leader, store: c.Store, progress: s.running, log: s.Log}
-	}
-	s.feed = &feed{s: s}
 	s.quotas = quota.New(c.Store, s.Objects.Present, s.Clock)
-	s.relay.ended = func(job string) bool { j, err := s.whole.Job(job); return err != nil || j.State.Terminal() }
 	var err error
 	if s.decompressor, err = newDecompressor(maxFilesBody); err != nil {
 		return nil, err
@@ -221,8 +211,8 @@ func New(c Config) (*Server, error) {
 	}
 	s.closing, s.close = context.WithCancel(context.Background())
 	s.files = &inspect.Files{Objects: s.Objects, Reader: s.Reader, Closing: s.closing}
-	s.streams = make(chan struct{}, s.MaxStreams)
-	if s.metrics, err = newMetrics(s.Registry, s.Version, s.seriesExpired); err != nil {
+	s.startLive()
+	if s.metrics, err = newMetrics(s.Registry, s.Version, metrics.NewEvents(s.whole, s.Clock), s.live.Streams); err != nil {
 		return nil, err
 	}
 	files := uploads.Files{Objects: s.Objects, Log: s.Log}
@@ -230,8 +220,8 @@ func New(c Config) (*Server, error) {
 		Files: files, State: s.whole, Apply: s.Raft.Apply, Quotas: s.quotas, Challenges: auth.NewChallenges(), Clock: s.Clock,
 	}
 	s.agents = attempts.New(attempts.Config{
-		State: s.whole, Raft: s.Raft, Dispatch: leadingDispatch{s.Dispatch, s.Log}, Events: s.Events, Files: files, Input: describe,
-		Observe: func(list []api.Event) { s.metrics.observe(list, s.Clock()); s.running.observe(list) },
+		State: s.whole, Raft: s.Raft, Dispatch: leadingDispatch{s.Dispatch, s.Log}, Events: s.Events, Files: files,
+		Observe: func(list []api.Event) { s.metrics.Observe(list); s.live.Progress.Observe(list) },
 		Gossip:  s.Gossip, HeartbeatInterval: s.HeartbeatInterval, LeaseTTL: s.LeaseTTL, Clock: s.Clock, Log: s.Log,
 	})
 	s.proxy = newLeaderProxy(s.Raft, s.Dial, s.PeerTLS, s.ForwardKey, s.Log)
@@ -258,6 +248,23 @@ func New(c Config) (*Server, error) {
 	h = s.recoverPanics(s.fromBrowser(h))
 	s.handler = s.metrics.wrap(s.route, h)
 	return s, nil
+}
+
+// startLive creates what exists only in the memory of this server.
+func (s *Server) startLive() {
+	mirror := &live.Mirror{State: s.whole, Log: s.Log}
+	if s.Leader != nil {
+		mirror.Fetch, s.Dispatch = s.Leader.Memory, replicaDispatch{mirror}
+	}
+	s.live = live.New(live.Config{
+		State: s.whole, Events: s.Events, Leader: s.Dispatch, Closing: s.closing, Clock: s.Clock, Log: s.Log,
+		MaxStreams: s.MaxStreams, MaxViewerStreams: s.MaxCallerStreams, Heartbeat: s.StreamHeartbeat, WriteTime: s.StreamWriteTime,
+	})
+	mirror.Progress = &s.live.Progress
+	s.relay = &serve.Relay{WriteTime: s.StreamWriteTime, Ended: func(job string) bool {
+		j, err := s.whole.Job(job)
+		return err != nil || j.State.Terminal()
+	}}
 }
 
 func (s *Server) guard() auth.Guard {
@@ -287,7 +294,7 @@ func NewHTTPServer(h http.Handler, log *slog.Logger) *http.Server {
 // Close ends streams and long polls, so that http.Server.Shutdown does not wait for them.
 func (s *Server) Close() {
 	s.closeOnce.Do(s.close)
-	s.feed.loops.Wait()
+	s.live.Wait()
 	s.proxy.close()
 }
 

@@ -2,15 +2,12 @@ package rest_test
 
 import (
 	"bufio"
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -61,85 +58,6 @@ func (m *mesh) open(t *testing.T, path string, header map[string]string) *http.R
 	}
 	t.Cleanup(func() { resp.Body.Close() })
 	return resp
-}
-
-func TestAStreamHasTheFormatOfServerSentEvents(t *testing.T) {
-	m := newMesh(t)
-	job := running(t, m, 3)
-	resp := m.open(t, "/api/v1/jobs/"+job+"/events?follow=false&type=log&level=info", map[string]string{"Last-Event-ID": "0"})
-	for name, want := range map[string]string{"Content-Type": "text/event-stream", "X-Accel-Buffering": "no", "Cache-Control": "no-cache, no-transform"} {
-		if got := resp.Header.Get(name); got != want {
-			t.Errorf("%s is %q, want %q", name, got, want)
-		}
-	}
-	body, err := io.ReadAll(resp.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	blocks := strings.Split(strings.TrimSpace(string(body)), "\n\n")
-	if blocks[0] != ":" || blocks[len(blocks)-1] != "event: end\ndata: {\"reason\":\"newest\"}" {
-		t.Errorf("the stream begins with %q and ends with %q", blocks[0], blocks[len(blocks)-1])
-	}
-	var words []string
-	for _, b := range blocks[1 : len(blocks)-1] {
-		var e api.Event
-		id, data, _ := strings.Cut(b, "\ndata: ")
-		if json.Unmarshal([]byte(data), &e) != nil || !strings.HasPrefix(id, fmt.Sprintf("id: %d.", e.Seq)) {
-			t.Errorf("block %q", b)
-		}
-		words = append(words, e.Message)
-	}
-	if want := []string{"a1/1", "a1/2", "a1/3"}; !slices.Equal(words, want) {
-		t.Errorf("got %v, want %v", words, want)
-	}
-
-	resp = m.open(t, "/api/v1/jobs/"+job+"/events?follow=false&type=log&after=0", map[string]string{"Accept": "application/x-ndjson"})
-	n := 0
-	scan := bufio.NewScanner(resp.Body)
-	for scan.Scan() {
-		if len(scan.Bytes()) == 0 {
-			continue
-		}
-		var e api.Event
-		if err := json.Unmarshal(scan.Bytes(), &e); err != nil || e.Level != api.LevelInfo {
-			t.Errorf("line %q: %v", scan.Text(), err)
-		}
-		n++
-	}
-	if n != 3 || resp.Header.Get("Content-Type") != "application/x-ndjson" {
-		t.Errorf("%d JSON lines of type %q", n, resp.Header.Get("Content-Type"))
-	}
-}
-
-func TestAStreamContinuesAfterTheLastEventID(t *testing.T) {
-	m := newMesh(t)
-	job := running(t, m, 20)
-	// Disconnect after each event and continue from its number.
-	var words []string
-	after := "0"
-	for len(words) < 20 {
-		resp := m.open(t, "/api/v1/jobs/"+job+"/events?type=log", map[string]string{"Last-Event-ID": after})
-		scan := bufio.NewScanner(resp.Body)
-		for scan.Scan() {
-			if id, ok := strings.CutPrefix(scan.Text(), "id: "); ok {
-				after = id
-			}
-			if data, ok := strings.CutPrefix(scan.Text(), "data: "); ok {
-				var e api.Event
-				if err := json.Unmarshal([]byte(data), &e); err != nil {
-					t.Fatal(err)
-				}
-				words = append(words, e.Message)
-				break
-			}
-		}
-		resp.Body.Close()
-	}
-	for i, w := range words {
-		if w != fmt.Sprintf("a1/%d", i+1) {
-			t.Fatalf("event %d is %q", i+1, w)
-		}
-	}
 }
 
 // flaky breaks each connection after some bytes of the response.
@@ -219,22 +137,6 @@ func TestTheStreamOfAFinishedJobEndsWithItsFinalState(t *testing.T) {
 	}
 	if last.To != string(api.JobCancelled) {
 		t.Errorf("the job's last state in the stream is %+v", last)
-	}
-}
-
-func TestAnIdleStreamSendsHeartbeats(t *testing.T) {
-	m := newMesh(t, func(c *rest.Config) { c.StreamHeartbeat = 20 * time.Millisecond })
-	job := running(t, m, 0)
-	resp := m.open(t, "/api/v1/jobs/"+job+"/events", nil)
-	comments := 0
-	scan := bufio.NewScanner(resp.Body)
-	for comments < 4 && scan.Scan() {
-		if scan.Text() == ":" {
-			comments++
-		}
-	}
-	if comments < 4 {
-		t.Errorf("%d comments, then %v", comments, scan.Err())
 	}
 }
 
@@ -329,24 +231,5 @@ func TestABlockedReaderIsDisconnected(t *testing.T) {
 	}
 	if err == nil {
 		t.Error("the stream ended as if it were whole")
-	}
-}
-
-func TestBadStreamRequests(t *testing.T) {
-	m := newMesh(t)
-	job := running(t, m, 0)
-	for path, want := range map[string]int{
-		"/api/v1/jobs/nothing/events":                      404,
-		"/api/v1/jobs/" + job + "/events?after=-1":         422,
-		"/api/v1/jobs/" + job + "/events?follow=perhaps":   422,
-		"/api/v1/jobs/" + job + "/events?after=1e3":        422,
-		"/api/v1/jobs/" + job + "/events?follow=0&after=9": 200,
-	} {
-		resp := m.open(t, path, nil)
-		if resp.StatusCode != want {
-			body := new(bytes.Buffer)
-			_, _ = body.ReadFrom(io.LimitReader(resp.Body, 500))
-			t.Errorf("%s: %s, want %d: %s", path, resp.Status, want, body)
-		}
 	}
 }

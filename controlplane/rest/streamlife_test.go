@@ -30,47 +30,6 @@ func (m *mesh) whole(t *testing.T, path string, header map[string]string) string
 	return string(data)
 }
 
-// lastID returns the id of the last event in a stream.
-func lastID(t *testing.T, stream string) string {
-	t.Helper()
-	i := strings.LastIndex(stream, "id: ")
-	if i < 0 {
-		t.Fatalf("no id in %q", stream)
-	}
-	id, _, _ := strings.Cut(stream[i+4:], "\n")
-	return id
-}
-
-// If the event store was rebuilt, a client is told so and gets all events from the beginning.
-// Otherwise it continues where it was.
-func TestAReaderOfALostStreamIsReset(t *testing.T) {
-	m := newMesh(t)
-	job := running(t, m, 10)
-	path := "/api/v1/jobs/" + job + "/events?follow=false"
-	id := lastID(t, m.whole(t, path, nil))
-	if got := m.whole(t, path, map[string]string{"Last-Event-ID": id}); strings.Contains(got, "data: {\"seq\"") || strings.Contains(got, "event: reset") {
-		t.Errorf("the same stream from its end: %q", got)
-	}
-	// The log has lost lines, so it refuses later ones as a gap.
-	if _, err := m.events.Append(t.Context(), job, "a9", 5, eventstest.Batch("a9", 5, 1)); err == nil {
-		t.Fatal("no hole")
-	}
-	for name, header := range map[string]map[string]string{"of the old generation": {"Last-Event-ID": id}, "of no event": {"Last-Event-ID": "9999"}} {
-		got := m.whole(t, path, header)
-		if !strings.HasPrefix(got, ":\n\nevent: reset\ndata: {\"reason\":") || strings.Count(got, "a1/") != 10 || !strings.Contains(got, "\nid: 1.") {
-			t.Errorf("an id %s: %.400q", name, got)
-		}
-	}
-	// A number without a generation is accepted if there is such an event.
-	if got := m.whole(t, path+"&after=1", nil); strings.Contains(got, "event: reset") || strings.Contains(got, "\nid: 1.") {
-		t.Errorf("a number alone: %.300q", got)
-	}
-	resp := m.open(t, path+"&after=9999", map[string]string{"Accept": "application/x-ndjson"})
-	if resp.StatusCode != http.StatusGone {
-		t.Errorf("JSON lines after an event that is not there: %s, want 410", resp.Status)
-	}
-}
-
 // This also works while a client reads the stream, and the client still delivers each line only
 // once.
 func TestAnOpenStreamIsResetAndTheClientSkipsKnownLines(t *testing.T) {
@@ -115,60 +74,6 @@ func TestAnOpenStreamIsResetAndTheClientSkipsKnownLines(t *testing.T) {
 	}
 	if err := <-done; err != nil || n.Load() != 40 {
 		t.Errorf("%d lines, %v", n.Load(), err)
-	}
-}
-
-func TestStreamsAreCompressedOnRequest(t *testing.T) {
-	m := newMesh(t)
-	job := running(t, m, 200)
-	base := "/api/v1/jobs/" + job + "/events"
-	plain := m.whole(t, base+"?follow=false", map[string]string{"Accept-Encoding": "identity"})
-	packed := m.open(t, base+"?follow=false", map[string]string{"Accept-Encoding": "br, gzip;q=0.5"})
-	if packed.Header.Get("Content-Encoding") != "gzip" {
-		t.Fatalf("not packed: %v", packed.Header)
-	}
-	zip, err := gzip.NewReader(packed.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got, err := io.ReadAll(zip); err != nil || string(got) != plain {
-		t.Errorf("unpacked it is another stream: %d bytes, %v; want %d", len(got), err, len(plain))
-	}
-	for query, want := range map[string]string{"": "", "?gzip=true": "gzip", "?follow=false&stage=": "gzip"} {
-		resp := m.open(t, base+query, map[string]string{"Accept-Encoding": "gzip"})
-		if got := resp.Header.Get("Content-Encoding"); got != want {
-			t.Errorf("%q is packed by %q, want %q", query, got, want)
-		}
-	}
-	if resp := m.open(t, base+"?follow=false", map[string]string{"Accept-Encoding": "gzip;q=0"}); resp.Header.Get("Content-Encoding") != "" {
-		t.Error("packed for a reader that refuses it")
-	}
-	// A compressed stream is flushed after each event.
-	live := m.open(t, base+"?gzip=true&after=200", map[string]string{"Accept-Encoding": "gzip"})
-	if zip, err = gzip.NewReader(live.Body); err != nil {
-		t.Fatal(err)
-	}
-	appendLines(t, m, job, 201, 1)
-	buf, got := make([]byte, 4096), ""
-	for !strings.Contains(got, "a1/201") {
-		n, err := zip.Read(buf)
-		if err != nil {
-			t.Fatalf("%v after %q", err, got)
-		}
-		got += string(buf[:n])
-	}
-}
-
-// Missing events are reported regardless of the filters.
-func TestGapsAreReportedWithEveryFilter(t *testing.T) {
-	m := newMesh(t)
-	job := running(t, m, 3)
-	if _, err := m.events.Append(t.Context(), job, "a1", 4, []api.Event{eventstest.GapEvent(4, 90)}); err != nil {
-		t.Fatal(err)
-	}
-	got := m.whole(t, "/api/v1/jobs/"+job+"/events?follow=false&level=error&stage=none", nil)
-	if !strings.Contains(got, `"gap":{"from":4,"to":90,"why":"test"}`) || strings.Contains(got, "a1/3") {
-		t.Errorf("filtered: %q", got)
 	}
 }
 

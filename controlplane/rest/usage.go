@@ -71,7 +71,7 @@ func (s *Server) nodeLoad(ctx context.Context, in *nodeLoadIn) (*listOut[api.Loa
 	if _, err := s.view(ctx).Node(in.ID); err != nil {
 		return nil, err
 	}
-	return listed(s.loads.since(in.ID, s.Clock().Add(-time.Duration(in.Minutes)*time.Minute))), nil
+	return listed(s.live.Loads.Since(in.ID, s.Clock().Add(-time.Duration(in.Minutes)*time.Minute))), nil
 }
 
 func (s *Server) failures(ctx context.Context, in *readIn) (*listOut[api.FailureGroup], error) {

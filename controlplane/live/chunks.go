@@ -1,4 +1,4 @@
-package rest
+package live
 
 import (
 	lru "container/list"
@@ -6,12 +6,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/tunemesh/tunemesh/api"
 )
 
-// chunk is a run of encoded events. All clients at the same position of a stream share it.
+// chunk is a run of encoded events. All viewers at the same position of a stream share it.
 type chunk struct {
 	data []byte
 	last uint64 // number of the last event; 0 if the chunk is empty
@@ -21,13 +22,13 @@ type chunk struct {
 type chunkKey struct {
 	job, generation, filter string
 	after                   uint64
-	ndjson                  bool
+	lines                   bool
 }
 
 // maxCachedBytes limits the size of a chunkCache.
 const maxCachedBytes = 32 << 20
 
-// chunkCache keeps recently used chunks. An event that ten thousand clients wait for is read
+// chunkCache keeps recently used chunks. An event that ten thousand viewers wait for is read
 // and encoded only once.
 type chunkCache struct {
 	mu     sync.Mutex
@@ -97,60 +98,39 @@ func (f *chunkCache) dropLocked(e *lru.Element) {
 	f.recent.Remove(e)
 }
 
-// nextChunk returns the events that follow event number after, or an empty chunk if there are
-// none yet. If the stream was rebuilt with other numbers, newGeneration is its new generation.
-func (s *Server) nextChunk(ctx context.Context, q streamRequest, after uint64, generation string) (c chunk, newGeneration string, err error) {
-	now, err := s.Events.Generation(ctx, q.job)
-	if err != nil {
-		return c, "", err
-	}
-	if now != generation {
-		return c, now, nil
-	}
-	// The first client reads for all that wait at this position: if it disconnects, the read
-	// must go on.
+// nextChunk returns the events after the viewer's position, or an empty chunk if there are none yet.
+func (h *Hub) nextChunk(ctx context.Context, q streamRequest) (chunk, error) {
+	// The first viewer reads for all that wait at this position: if it disconnects, the read must go on.
 	shared := context.WithoutCancel(ctx)
-	c, err = s.chunks.get(ctx, chunkKey{q.job, generation, q.filter, after, q.ndjson}, func() (chunk, error) {
-		list, err := s.Events.Read(shared, q.job, after, batchSize)
+	return h.chunks.get(ctx, chunkKey{q.job, q.generation, q.filters, q.after, q.lines}, func() (chunk, error) {
+		list, err := h.c.Events.Read(shared, q.job, q.after, batchSize)
 		if err != nil || len(list) == 0 {
 			return chunk{}, err
 		}
-		now, err := s.Events.Generation(shared, q.job)
-		if err != nil || now != generation {
-			return chunk{}, err // the next call returns the new generation
+		if now, err := h.c.Events.Generation(shared, q.job); err != nil || now != q.generation {
+			return chunk{}, err // the events may have other numbers, which the viewer finds out next
 		}
-		return encodeChunk(list, q, generation)
+		return encodeChunk(list, q)
 	})
-	return c, "", err
 }
 
-func encodeChunk(list []api.Event, q streamRequest, generation string) (chunk, error) {
+func encodeChunk(list []api.Event, q streamRequest) (chunk, error) {
 	out := chunk{last: list[len(list)-1].Seq}
-	tail := ""
-	if generation != "" {
-		tail = "." + generation
-	}
+	id := func(seq uint64) string { return strings.TrimSuffix(strconv.FormatUint(seq, 10)+"."+q.generation, ".") }
 	for _, e := range list {
 		if !q.wants(e) {
 			continue
 		}
 		data, err := json.Marshal(e)
 		if err != nil {
-			return out, fmt.Errorf("rest: encode event %d: %w", e.Seq, err)
+			return out, fmt.Errorf("live: encode event %d: %w", e.Seq, err)
 		}
-		if q.ndjson {
-			out.data = append(append(out.data, data...), '\n')
-			continue
-		}
-		out.data = append(out.data, "id: "...)
-		out.data = strconv.AppendUint(out.data, e.Seq, 10)
-		out.data = append(append(out.data, tail...), "\ndata: "...)
-		out.data = append(append(out.data, data...), "\n\n"...)
+		out.data = q.frame(out.data, id(e.Seq), data)
 	}
-	if len(out.data) == 0 && !q.ndjson {
-		// The filters removed all events. Send only the id, so that a client that reconnects
+	if len(out.data) == 0 && !q.lines {
+		// The filters removed all events. Send only the id, so that a viewer that reconnects
 		// does not start before them again. An id without data is not an event.
-		out.data = fmt.Appendf(nil, "id: %d%s\n\n", out.last, tail)
+		out.data = fmt.Appendf(nil, "id: %s\n\n", id(out.last))
 	}
 	return out, nil
 }

@@ -1,4 +1,4 @@
-package rest
+package live
 
 import (
 	lru "container/list"
@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
 const (
@@ -25,7 +26,7 @@ const (
 	maxNotes = 200
 )
 
-// curveCache keeps the metrics of the jobs that were asked for last, so that only new events are
+// curveCache keeps the metrics of the jobs that were requested last, so that only new events are
 // read for the next request.
 type curveCache struct {
 	mu     sync.Mutex
@@ -83,29 +84,55 @@ func (c *curveCache) of(job string) *jobCurves {
 	return e.Value.(*jobCurves)
 }
 
-// read returns the thinned curves of a job with these names.
-func (s *Server) readCurves(ctx context.Context, job string, names []string, points int) ([]api.Curve, error) {
-	out, _, err := s.readNoted(ctx, job, names, points)
-	return out, err
+// Curves returns the curves of jobs with these names, or those of the losses. Each has at most so many
+// points, and fewer if the response would be too large. It fails if the view lacks a job.
+func (h *Hub) Curves(ctx context.Context, view state.View, jobs, names []string, points int) (out []api.Curve, err error) {
+	if jobs, names = distinct(jobs), distinct(names); len(names) == 0 {
+		names = []string{"loss", "eval_loss"}
+	}
+	for _, job := range jobs {
+		if _, err := view.Job(job); err != nil {
+			return nil, err
+		}
+		list, _, err := h.CurvesAndNotes(ctx, job, names, points)
+		if err != nil {
+			return nil, err
+		}
+		for _, c := range list {
+			out = append(out, thin(c, max(4, maxJobPoints/len(jobs)/len(list))))
+		}
+	}
+	return out, nil
 }
 
-// readNoted also returns the warnings and errors of a job that have a code.
-func (s *Server) readNoted(ctx context.Context, job string, names []string, points int) ([]api.Curve, []api.Event, error) {
-	j := s.curves.of(job)
+// distinct returns a short list without its repetitions, each of which would make the response larger.
+func distinct(list []string) (out []string) {
+	for _, item := range list {
+		if !slices.Contains(out, item) {
+			out = append(out, item)
+		}
+	}
+	return out
+}
+
+// CurvesAndNotes returns the thinned curves of one job, and its warnings and errors that have a code. The
+// caller checks who may see them.
+func (h *Hub) CurvesAndNotes(ctx context.Context, job string, names []string, points int) ([]api.Curve, []api.Event, error) {
+	j := h.curves.of(job)
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for {
-		generation, err := s.Events.Generation(ctx, job)
+		generation, err := h.c.Events.Generation(ctx, job)
 		if err != nil {
-			return nil, nil, eventsError(err)
+			return nil, nil, err
 		}
 		if generation != j.generation || j.byKey == nil { // events may have other numbers
 			j.generation, j.after, j.curves, j.notes, j.byKey = generation, 0, nil, nil, map[curveKey]*api.Curve{}
 			j.points, j.textBytes = 0, 0
 		}
-		list, err := s.Events.Read(ctx, job, j.after, 4*batchSize)
+		list, err := h.c.Events.Read(ctx, job, j.after, 4*batchSize)
 		if err != nil {
-			return nil, nil, eventsError(err)
+			return nil, nil, err
 		}
 		if len(list) == 0 {
 			break
@@ -128,14 +155,17 @@ func (s *Server) readNoted(ctx context.Context, job string, names []string, poin
 
 // add records the metrics of an event. Those of other programs are numbers in its fields. A field that
 // has the name of a training figure is something else: the evaluation reports the loss of a whole model
-// there, which is no point of the training's curve.
+// there, which is no point of the training run's curve.
 func (j *jobCurves) add(e api.Event) {
 	if e.ErrorCode != "" && len(j.notes) < maxNotes {
 		j.notes = append(j.notes, e)
 		text, _ := json.Marshal(e) // it was read from JSON
 		j.textBytes += len(text)
 	}
-	figures := map[string]*float64{"loss": e.Loss, "eval_loss": e.EvalLoss, "learning_rate": e.LearningRate, "samples_per_sec": e.SamplesPerSec, "tokens_per_sec": e.TokensPerSec, "grad_norm": e.GradNorm}
+	figures := map[string]*float64{
+		"loss": e.Loss, "eval_loss": e.EvalLoss, "learning_rate": e.LearningRate,
+		"samples_per_sec": e.SamplesPerSec, "tokens_per_sec": e.TokensPerSec, "grad_norm": e.GradNorm,
+	}
 	for name, v := range figures {
 		if v != nil {
 			j.point(e, name, *v)
@@ -203,7 +233,8 @@ func (j *jobCurves) halve() {
 func thin(c api.Curve, points int) api.Curve {
 	n := len(c.Values)
 	if n <= points {
-		c.Steps, c.Times, c.Epochs, c.Values, c.Events = slices.Clone(c.Steps), slices.Clone(c.Times), slices.Clone(c.Epochs), slices.Clone(c.Values), slices.Clone(c.Events)
+		c.Steps, c.Times, c.Epochs = slices.Clone(c.Steps), slices.Clone(c.Times), slices.Clone(c.Epochs)
+		c.Values, c.Events = slices.Clone(c.Values), slices.Clone(c.Events)
 		return c
 	}
 	keep := []int{0}

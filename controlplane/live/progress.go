@@ -1,6 +1,7 @@
-package rest
+package live
 
 import (
+	"cmp"
 	"context"
 	"sync"
 
@@ -18,39 +19,41 @@ const (
 	maxProgress = 10_000
 )
 
-// progress keeps the newest progress of each running attempt. It is not replicated: a new leader
-// reads it from the event log.
-type progress struct {
+// Progress keeps the newest progress of each running attempt. It is not replicated: a new leader
+// reads it from the event log. The zero value is ready to use.
+type Progress struct {
 	mu      sync.Mutex
 	byFence map[uint64]*api.JobProgress
 	// pending has the events since the last take, by job. It is nil while nobody wants them.
 	pending map[string][]api.Event
 }
 
-func newProgress() *progress { return &progress{byFence: map[uint64]*api.JobProgress{}} }
-
 // hasProgress reports whether an event has progress or a metric.
 func hasProgress(e api.Event) bool {
 	return e.Progress != nil || e.Loss != nil || e.EvalLoss != nil || e.Type == api.EventMetric
 }
 
-// observe records events of one attempt.
-func (p *progress) observe(list []api.Event) {
+// Observe records events of one attempt.
+func (p *Progress) Observe(list []api.Event) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.byFence) > maxProgress { // of attempts that have ended; what is missing is read again
-		clear(p.byFence)
-	}
 	for _, e := range list {
 		if !hasProgress(e) {
 			continue
 		}
-		p.byFence[e.Fence] = merge(p.byFence[e.Fence], e)
+		p.setLocked(e.Fence, merge(p.byFence[e.Fence], e))
 		if p.pending != nil {
 			kept := append(p.pending[e.JobID], e)
 			p.pending[e.JobID] = kept[max(0, len(kept)-pendingEvents):]
 		}
 	}
+}
+
+func (p *Progress) setLocked(fence uint64, to *api.JobProgress) {
+	if p.byFence == nil || len(p.byFence) > maxProgress { // of attempts that have ended; what is missing is read again
+		p.byFence = map[uint64]*api.JobProgress{}
+	}
+	p.byFence[fence] = to
 }
 
 // merge returns a copy of the progress with the values of an event.
@@ -63,33 +66,27 @@ func merge(have *api.JobProgress, e api.Event) *api.JobProgress {
 	if e.Progress != nil {
 		next.Done, next.Total, next.Unit, next.ETASeconds = e.Progress.Done, e.Progress.Total, e.Progress.Unit, e.Progress.ETASeconds
 	}
-	if e.Step != nil {
-		next.Step = e.Step
-	}
-	for to, from := range map[**float64]*float64{&next.Epoch: e.Epoch, &next.Loss: e.Loss, &next.EvalLoss: e.EvalLoss, &next.TokensPerSec: e.TokensPerSec} {
-		if from != nil {
-			*to = from
-		}
-	}
+	next.Step, next.Epoch, next.Loss = cmp.Or(e.Step, next.Step), cmp.Or(e.Epoch, next.Epoch), cmp.Or(e.Loss, next.Loss)
+	next.EvalLoss, next.TokensPerSec = cmp.Or(e.EvalLoss, next.EvalLoss), cmp.Or(e.TokensPerSec, next.TokensPerSec)
 	return &next
 }
 
 // latest returns the progress that this server has received for an attempt, or nil. Do not change it.
-func (p *progress) latest(fence uint64) *api.JobProgress {
+func (p *Progress) latest(fence uint64) *api.JobProgress {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.byFence[fence]
 }
 
 // replace takes over what the leader has received.
-func (p *progress) replace(byFence map[uint64]*api.JobProgress) {
+func (p *Progress) replace(byFence map[uint64]*api.JobProgress) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.byFence = byFence
 }
 
 // of returns the newest progress of a stage's attempt, or nil. Do not change it.
-func (p *progress) of(ctx context.Context, log events.Log, s *api.Stage) *api.JobProgress {
+func (p *Progress) of(ctx context.Context, log events.Log, s *api.Stage) *api.JobProgress {
 	p.mu.Lock()
 	have, known := p.byFence[s.Fence]
 	p.mu.Unlock()
@@ -110,12 +107,12 @@ func (p *progress) of(ctx context.Context, log events.Log, s *api.Stage) *api.Jo
 	if newer, known := p.byFence[s.Fence]; known {
 		return newer
 	}
-	p.byFence[s.Fence] = have // also if there is none, so that the log is read only once
+	p.setLocked(s.Fence, have) // also if there is none, so that the log is read only once
 	return have
 }
 
 // collect starts to keep events for take, or stops it.
-func (p *progress) collect(on bool) {
+func (p *Progress) collect(on bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.pending = nil; on {
@@ -124,7 +121,7 @@ func (p *progress) collect(on bool) {
 }
 
 // take returns the events since the last call, by job, and forgets attempts that are not live.
-func (p *progress) take(live map[uint64]api.AttemptState) map[string][]api.Event {
+func (p *Progress) take(live map[uint64]api.AttemptState) map[string][]api.Event {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for fence := range p.byFence {

@@ -1,4 +1,4 @@
-package rest
+package live
 
 import (
 	"sync"
@@ -10,9 +10,9 @@ import (
 // loadMinutes is how long the load of nodes is kept.
 const loadMinutes = 24 * 60
 
-// loads keeps the average load of each node per minute. Only the leader receives heartbeats, so a new
+// Loads keeps the average load of each node per minute. Only the leader receives heartbeats, so a new
 // leader starts without any.
-type loads struct {
+type Loads struct {
 	mu     sync.Mutex
 	byNode map[string]*nodeLoads
 }
@@ -22,7 +22,8 @@ type nodeLoads struct {
 	beats   int64            // heartbeats in the current minute
 }
 
-func (l *loads) add(node string, load api.NodeLoad, now time.Time) {
+// Add records the load of one heartbeat.
+func (l *Loads) Add(node string, load api.NodeLoad, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.byNode == nil {
@@ -71,15 +72,15 @@ func (l *loads) add(node string, load api.NodeLoad, now time.Time) {
 	}
 }
 
-// forget drops the samples of a node that was removed.
-func (l *loads) forget(node string) {
+// Forget drops the samples of a node that was removed.
+func (l *Loads) Forget(node string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.byNode, node)
 }
 
-// since returns the samples of a node after a time.
-func (l *loads) since(node string, after time.Time) []api.LoadSample {
+// Since returns the samples of a node after a time.
+func (l *Loads) Since(node string, after time.Time) []api.LoadSample {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var out []api.LoadSample

@@ -1,4 +1,4 @@
-package rest
+package metrics
 
 import (
 	"testing"
@@ -10,19 +10,17 @@ import (
 	"github.com/tunemesh/tunemesh/api/contract"
 )
 
-// An alert about a slow training used to last until the job had ended, even if the training was fast
+// An alert about a slow training run used to last until the job had ended, even if it was fast
 // again after a minute.
-func TestAProblemOfATrainingEndsWhenTheStageSaysSo(t *testing.T) {
+func TestAProblemOfATrainingRunEndsWhenTheStageSaysSo(t *testing.T) {
 	registry := prometheus.NewRegistry()
-	m, err := newMetrics(registry, api.Version{}, func(string) bool { return false })
-	if err != nil {
-		t.Fatal(err)
-	}
+	m := NewEvents(nil, time.Now)
+	registry.MustRegister(m.Collectors()...)
 	for _, c := range []struct {
 		level string
 		want  float64
 	}{{api.LevelWarn, 1}, {api.LevelInfo, 0}, {api.LevelWarn, 1}} {
-		m.observe([]api.Event{{JobID: "j", Level: c.level, ErrorCode: contract.CodeStepStalled}}, time.Time{})
+		m.Observe([]api.Event{{JobID: "j", Level: c.level, ErrorCode: contract.CodeStepStalled}})
 		families, err := registry.Gather()
 		if err != nil {
 			t.Fatal(err)

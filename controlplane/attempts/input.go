@@ -1,24 +1,24 @@
-package rest
+package attempts
 
 import (
-	"context"
 	"encoding/json"
 	"path"
 	"slices"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
-	"github.com/tunemesh/tunemesh/controlplane/catalog"
 	"github.com/tunemesh/tunemesh/controlplane/planning"
-	"github.com/tunemesh/tunemesh/controlplane/secrets"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
-// describe returns the input of an attempt: its config, and the outputs and artifacts of the
-// stages before it. It sees only the job's own workspace, whatever the config names and whoever asks.
-func describe(view state.View, a api.Attempt) (api.Assignment, api.Stage, error) {
+// Input returns the input of an attempt without URLs, and its stage: the config, and the outputs and artifacts
+// of the stages before it. It sees only the job's own workspace, whatever the config names and whoever asks.
+func Input(view state.View, a api.Attempt) (api.Assignment, api.Stage, error) {
 	view = view.OfJob(a.JobID)
-	out := api.Assignment{Fence: a.Fence, JobID: a.JobID, Attempt: a.Number, Devices: a.Devices, TraceParent: a.TraceParent, PreviousOutput: map[string]json.RawMessage{}}
+	out := api.Assignment{
+		Fence: a.Fence, JobID: a.JobID, Attempt: a.Number, Devices: a.Devices, TraceParent: a.TraceParent,
+		PreviousOutput: map[string]json.RawMessage{},
+	}
 	job, err := view.Job(a.JobID)
 	if err != nil {
 		return out, api.Stage{}, err
@@ -44,27 +44,6 @@ func describe(view state.View, a api.Attempt) (api.Assignment, api.Stage, error)
 	}
 	out.Inputs = append(out.Inputs, planning.ReferencedInputs(view, stage.Kind, out.Config)...)
 	return out, stage, addSources(view, job, &out)
-}
-
-// withInput adds the input of the last attempt to each dead letter, so that a user can
-// reproduce it.
-func (s *Server) withInput(ctx context.Context, view state.View, letters []api.DeadLetter) []api.DeadLetter {
-	out := make([]api.DeadLetter, 0, len(letters))
-	for _, l := range letters {
-		if a, err := view.Attempt(l.Fence); err == nil {
-			if input, _, err := describe(view, a); err == nil {
-				input.Config, input.Stage.Config = secrets.Hide(input.Config), secrets.Hide(input.Stage.Config)
-				if !s.readsData(ctx, l.JobID) {
-					for stage, output := range input.PreviousOutput {
-						input.PreviousOutput[stage] = catalog.WithoutData(output)
-					}
-				}
-				l.Input = &input
-			}
-		}
-		out = append(out, l)
-	}
-	return out
 }
 
 // addSources adds the dataset's file and the base model's files.
