@@ -29,9 +29,10 @@ func trackGoroutines(start func()) goroutines {
 }
 
 // wait returns when all of the goroutines have ended. That is usually at once. The probe of a
-// member that does not respond takes a second, or up to eight after many failed probes.
+// member that does not respond takes a second, or up to eight after many failed probes. Each
+// look stops the whole process for a moment, so the pauses grow quickly.
 func (g goroutines) wait() {
-	for pause := time.Millisecond; g.running(); pause = min(2*pause, 100*time.Millisecond) {
+	for pause := time.Millisecond; g.running(); pause = min(4*pause, 500*time.Millisecond) {
 		time.Sleep(pause)
 	}
 }

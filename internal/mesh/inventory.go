@@ -31,6 +31,7 @@ type inventory struct {
 // node is the latest information about a member.
 type node struct {
 	address string // HOST:PORT
+	reached bool   // it has responded to a ping at this address
 	meta
 }
 
@@ -111,8 +112,9 @@ func (i *inventory) NotifyJoin(n *memberlist.Node) {
 func (i *inventory) NotifyUpdate(n *memberlist.Node) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	now := node{n.Address(), decodeMeta(n.Meta)}
-	if n.Name != i.self && now.digest != i.alive[n.Name].digest {
+	was := i.alive[n.Name]
+	now := node{address: n.Address(), reached: was.reached && was.address == n.Address(), meta: decodeMeta(n.Meta)}
+	if n.Name != i.self && now.digest != was.digest {
 		delete(i.documents, n.Name)
 	}
 	i.alive[n.Name] = now
@@ -123,6 +125,7 @@ func (i *inventory) NotifyUpdate(n *memberlist.Node) {
 func (i *inventory) NotifyLeave(n *memberlist.Node) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+	reached := i.alive[n.Name].reached
 	delete(i.alive, n.Name)
 	if n.Name == i.self {
 		return
@@ -131,7 +134,7 @@ func (i *inventory) NotifyLeave(n *memberlist.Node) {
 	if len(i.lost) < maxLost {
 		i.lost[n.Name] = n.Address()
 	}
-	if i.onLost != nil {
+	if reached && i.onLost != nil {
 		i.onLost(n.Name)
 	}
 }

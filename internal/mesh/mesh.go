@@ -131,6 +131,7 @@ func Open(c Config) (*Mesh, error) {
 	life, cancel := context.WithCancel(context.Background())
 	m.cancel = cancel
 	m.loop.Go(func() { m.keepJoined(life) })
+	m.loop.Go(func() { m.keepReaching(life) })
 	return m, nil
 }
 
@@ -183,14 +184,6 @@ func (m *Mesh) SetDocument(document []byte) error {
 	default:
 	}
 	return nil
-}
-
-// OnLost sets a function that is called when another member has left or is considered dead. The
-// function must not block or call the Mesh.
-func (m *Mesh) OnLost(f func(name string)) {
-	m.state.mu.Lock()
-	defer m.state.mu.Unlock()
-	m.state.onLost = f
 }
 
 // SetKeys replaces the encryption keys. The member encrypts with the first one and accepts all of

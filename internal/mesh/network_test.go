@@ -43,6 +43,8 @@ type host struct {
 	packets chan *memberlist.Packet
 	streams chan net.Conn
 	gone    chan struct{}
+	// advertised is the address that it tells others; another one than ip behind NAT.
+	advertised net.IP
 }
 
 var _ memberlist.Transport = (*host)(nil)
@@ -52,7 +54,7 @@ func (n *network) addHost(name string) *host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	h := &host{on: n, name: name, ip: net.IPv4(10, 0, byte(len(n.hosts)>>8), byte(len(n.hosts)+1)), packets: make(chan *memberlist.Packet, 1024), streams: make(chan net.Conn, 64), gone: make(chan struct{})}
-	n.hosts[h.address()] = h
+	n.hosts[h.address()], h.advertised = h, h.ip
 	return h
 }
 
@@ -105,7 +107,9 @@ func (h *host) reach(address string) *host {
 	}
 }
 
-func (h *host) FinalAdvertiseAddr(string, int) (net.IP, int, error) { return h.ip, networkPort, nil }
+func (h *host) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
+	return h.advertised, networkPort, nil
+}
 
 func (h *host) WriteTo(b []byte, address string) (time.Time, error) {
 	if to := h.reach(address); to != nil {

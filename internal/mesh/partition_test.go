@@ -2,6 +2,7 @@ package mesh
 
 import (
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -196,6 +197,29 @@ func TestANewDocumentReachesTheServersAtOnce(t *testing.T) {
 			if got := f.members[server].Members()[0]; string(got.Document) != "two GPUs" {
 				t.Errorf("%s has the document %q of %s", server, got.Document, got.Name)
 			}
+		}
+	})
+}
+
+// A node behind NAT once lost its lease when its router restarted.
+func TestOnlyAMemberThatCouldBeReachedIsReportedAsLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3, 1)
+		lost := make(chan string, 100)
+		server := f.members["s1"]
+		server.OnLost(func(name string) { lost <- name })
+		hidden := f.network.addHost("hidden")
+		hidden.advertised = net.IPv4(192, 168, 0, 2)
+		f.network.open(t, hidden.address(), Config{Name: "hidden", Key: make([]byte, 32), Join: []string{server.Addr()}})
+		time.Sleep(3 * time.Second)
+		if seen := f.memberNames("s1"); !slices.Contains(seen, "hidden") {
+			t.Fatalf("the server sees only %v", seen)
+		}
+		f.network.kill("hidden")
+		f.network.kill("a1")
+		time.Sleep(time.Minute)
+		if seen := f.memberNames("s1"); len(seen) != 3 || len(lost) != 1 || <-lost != "a1" {
+			t.Errorf("the server sees %v; want only the servers, and only a1 reported as lost", seen)
 		}
 	})
 }
