@@ -63,7 +63,7 @@ func (m *mesh) until(t *testing.T, a *member, what string, wanted func(sight) bo
 	return time.Now()
 }
 
-// One node is cut off from the gossip, one machine dies, and one gets a GPU and loses it again.
+// A machine gets a GPU and loses it again. Then a busy node is cut off from the gossip, and a machine dies.
 func TestGossipFindsADeadMachineAndSparesALivingOne(t *testing.T) {
 	needsMesh(t)
 	if _, err := exec.LookPath("nft"); err != nil {
@@ -83,19 +83,36 @@ func TestGossipFindsADeadMachineAndSparesALivingOne(t *testing.T) {
 	must(os.WriteFile(tool, []byte(smi), 0o755))
 	// With fewer members, nobody could confirm a suspicion, and it would last 24 s.
 	m := start(t, shape{servers: 1, agents: 5, env: []string{"PATH=" + filepath.Dir(tool) + ":" + os.Getenv("PATH")}})
+	for _, a := range m.agents {
+		m.until(t, a, "has joined", func(s sight) bool { return s.member != nil && s.Status == api.NodeAlive })
+	}
+	lost := func(s sight) bool { return s.member == nil }
+
+	changing := m.agents[0]
+	for _, gpus := range []int{1, 0} {
+		if gpus > 0 {
+			must(os.WriteFile(tool+"."+changing.name, nil, 0o644))
+		} else {
+			must(os.Remove(tool + "." + changing.name))
+		}
+		changed := time.Now()
+		took := m.until(t, changing, "has registered again", func(s sight) bool { return len(s.Capability.GPUs) == gpus }).Sub(changed)
+		t.Logf("%d GPUs: known after %.1f s", gpus, took.Seconds())
+		if took > 15*time.Second {
+			t.Fatal("want 5 s, and some more on a busy machine")
+		}
+		m.until(t, changing, "reports it by gossip", func(s sight) bool { return !lost(s) && s.member.GPUs != nil && *s.member.GPUs == gpus })
+	}
+
 	w := newWorkload(m, 1)
 	w.prepare(t)
-	w.longJob(t, "job_01G0SS1P000000000000000000", 200, "")
+	w.longJob(t, "job_01G0SS1P000000000000000000", 140, "")
 	var busy string
 	for _, text := range m.runningPIDs(t, 2) {
 		busy, _, _ = strings.Cut(text, ":")
 	}
-	for _, a := range m.agents {
-		m.until(t, a, "has joined", func(s sight) bool { return s.member != nil && s.Status == api.NodeAlive })
-	}
 	i := slices.IndexFunc(m.agents, func(a *member) bool { return a.name == busy })
-	living, dead, changing := m.agents[i], m.agents[(i+1)%5], m.agents[(i+2)%5]
-	lost := func(s sight) bool { return s.member == nil }
+	living, dead := m.agents[i], m.agents[(i+1)%5]
 
 	must(living.host.do(func() error {
 		nft := exec.Command("nft", "-f", "-")
@@ -121,20 +138,6 @@ func TestGossipFindsADeadMachineAndSparesALivingOne(t *testing.T) {
 		t.Errorf("the lease ended %s after gossip had lost the node, want at most 5 s", took)
 	}
 
-	for _, gpus := range []int{1, 0} {
-		if gpus > 0 {
-			must(os.WriteFile(tool+"."+changing.name, nil, 0o644))
-		} else {
-			must(os.Remove(tool + "." + changing.name))
-		}
-		changed := time.Now()
-		took := m.until(t, changing, "has registered again", func(s sight) bool { return len(s.Capability.GPUs) == gpus }).Sub(changed)
-		t.Logf("%d GPUs: known after %.1f s", gpus, took.Seconds())
-		if took > 15*time.Second {
-			t.Fatal("want 5 s, and some more on a busy machine")
-		}
-		m.until(t, changing, "reports it by gossip", func(s sight) bool { return !lost(s) && s.member.GPUs != nil && *s.member.GPUs == gpus })
-	}
 	metrics, counted := m.ask(t.Context(), w.token, m.servers[0].url, "GET", "/metrics", nil, 10*time.Second), map[string]float64{}
 	if number(metrics.Body, "lease_expiries_total", "leases", counted); counted["leases"] != 1 {
 		t.Errorf("%g leases were lost, want only that of the dead machine (%v)", counted["leases"], metrics.Err)
