@@ -69,11 +69,12 @@ func longestSample(c contract.Config, shape plan.Shape) plan.Data {
 	return plan.Data{Length: answers * min(assumedLength, shape.Context), Assume: "assumed"}
 }
 
-// request returns what the scheduler is asked to place for a training run. Its memory is left out:
-// the plan chooses settings that fit into the memory of the best node.
+// request returns what the scheduler is asked to place for a training run. Its memory, cores and disk
+// are left out: the plan chooses settings that fit the best node.
 func request(n api.StageSpec) scheduler.Request {
-	requires := api.Requirements{Engine: n.Requires.Engine, GPUs: n.Requires.GPUCount(), Labels: n.Requires.Labels}
-	return scheduler.Request{Stage: n.Name, Kind: n.Kind, Requires: requires}
+	r := n.Requires // so that a new kind of requirement counts here too
+	r.GPUs, r.GPUMemoryBytes, r.MemoryBytes, r.CPUCores, r.DiskBytes = r.GPUCount(), 0, 0, 0, 0
+	return scheduler.Request{Stage: n.Name, Kind: n.Kind, Requires: r}
 }
 
 // schedulerNode returns a node as the scheduler would see it if it were connected and idle.
