@@ -143,8 +143,11 @@ func gpuText(g api.GPU) string {
 }
 
 func engineText(e api.Engine) string {
-	if !e.Available {
-		return strings.TrimSuffix("not available: "+e.Reason, ": ")
+	switch {
+	case !e.Available && e.Reason == "":
+		return "not available"
+	case !e.Available:
+		return "not available: " + e.Reason
 	}
 	text := "available"
 	if len(e.Devices) > 0 {
