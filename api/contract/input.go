@@ -46,7 +46,7 @@ const (
 type Input struct {
 	Contract int    `json:"contract"`
 	RunID    string `json:"run_id"` // the job's id
-	Stage    string `json:"stage"`  // the node's name in the pipeline
+	Stage    string `json:"stage"`  // the stage's name in the pipeline
 	Kind     string `json:"kind"`   // training, custom, ...
 	Attempt  int    `json:"attempt"`
 	Fence    uint64 `json:"fence"`
