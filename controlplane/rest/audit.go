@@ -174,7 +174,7 @@ func (s *Server) listAudit(ctx context.Context, in *listAuditIn) (*listOut[api.A
 	}
 	entries, next, err := s.Audit.Read(ctx, q)
 	if err != nil {
-		return nil, problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "%v", err).
+		return nil, problem.Unavailable("%v", err).
 			WithHint("check the object store; the other entries can be read with since and until")
 	}
 	out := listed(entries)

@@ -121,7 +121,7 @@ func (s *Server) downloadBackup(w http.ResponseWriter, r *http.Request) error {
 	defer f.Close()
 	w.Header().Set("Content-Type", "application/octet-stream")
 	if _, err := io.Copy(w, f); err != nil {
-		s.Log.Warn("cannot send the whole backup", "err", err) // age recognizes a truncated file
+		s.Log.Warn("cannot send the whole backup", "error", err) // age recognizes a truncated file
 	}
 	return nil
 }

@@ -42,9 +42,8 @@ func (s *Server) uploadDataset(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if kind := r.Header.Get("Content-Type"); strings.HasPrefix(kind, "multipart/") {
-		p := problem.New(http.StatusUnsupportedMediaType, api.ProblemMediaType, "the body must be the file itself, not %s", kind)
-		p.Hint = "curl --data-binary @file 'SERVER/api/v1/datasets?name=file.csv'"
-		return p
+		return problem.New(http.StatusUnsupportedMediaType, api.ProblemMediaType, "the body must be the file itself, not %s", kind).
+			WithHint("curl --data-binary @file 'SERVER/api/v1/datasets?name=file.csv'")
 	}
 	workspace, err := accounts.WorkspaceFor(s.view(r.Context()), r.URL.Query().Get("workspace"))
 	if err != nil {
@@ -90,8 +89,8 @@ func (s *Server) uploadDataset(w http.ResponseWriter, r *http.Request) error {
 		// The client's connection broke, so it probably does not receive this.
 		return problem.New(http.StatusBadRequest, api.ProblemMalformed, "the upload was interrupted: %v", body.err)
 	case err != nil:
-		s.Log.Error("cannot store a dataset", "name", name, "err", err)
-		return problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "the object store did not accept the file: try again")
+		s.Log.Error("cannot store a dataset", "name", name, "error", err)
+		return problem.Unavailable("the object store did not accept the file: try again")
 	}
 	if err := failpoint.At(failpoint.AfterDatasetStored); err != nil {
 		return err

@@ -149,7 +149,7 @@ func (s *Server) chat(w http.ResponseWriter, r *http.Request) error {
 	err = s.relay.Forward(ctx, w, id, body)
 	if errors.Is(err, serve.ErrNotReady) {
 		d, _ := s.deployments(s.view(ctx)).Get(id)
-		return problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "deployment %s is still starting: %s", id, d.Reason)
+		return problem.Unavailable("deployment %s is still starting: %s", id, d.Reason)
 	}
 	return abortIfBroken(err)
 }

@@ -125,9 +125,8 @@ func (s *Server) listModelObjects(ctx context.Context, in *modelObjectsIn) (*one
 		return nil, err
 	}
 	if len(files) == 0 {
-		p := problem.New(http.StatusNotFound, api.ProblemNotFound, "there is no file directly under %s/%s", api.BucketModels, artifacts.ModelPrefix(in.Name))
-		p.Hint = "copy the model's files there with an S3 client"
-		return nil, p
+		return nil, problem.New(http.StatusNotFound, api.ProblemNotFound, "there is no file directly under %s/%s", api.BucketModels, artifacts.ModelPrefix(in.Name)).
+			WithHint("copy the model's files there with an S3 client")
 	}
 	for i, f := range files {
 		if files[i].URL, err = s.Objects.PresignGet(ctx, f.Bucket, f.Key); err != nil {

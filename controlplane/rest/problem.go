@@ -38,9 +38,8 @@ func (s *Server) asProblem(err error) error {
 	case errors.As(err, &domain) && errors.Is(err, state.ErrNotFound):
 		return problem.NotFound("%s", domain.Message)
 	case errors.As(err, &domain) && errors.Is(err, state.ErrChanged):
-		p := problem.New(http.StatusPreconditionFailed, api.ProblemChanged, "%s", domain.Message)
-		p.Hint = "read it again and decide anew"
-		return p
+		return problem.New(http.StatusPreconditionFailed, api.ProblemChanged, "%s", domain.Message).
+			WithHint("read it again and decide anew")
 	case errors.As(err, &domain) && errors.Is(err, state.ErrConflict):
 		return problem.Conflict("%s", domain.Message)
 	case errors.As(err, &domain) && errors.Is(err, state.ErrInvalid):
@@ -49,13 +48,11 @@ func (s *Server) asProblem(err error) error {
 		}
 		return problem.Field(domain.Field, "%s", domain.Message)
 	case errors.As(err, &stopped):
-		p := problem.New(http.StatusUnprocessableEntity, api.ProblemTooCostly, "%s", stopped)
-		p.Hint = "if you trust the files, read them on your own machine with `tunemesh dataset preview`, or try a part of the data"
-		return p
+		return problem.New(http.StatusUnprocessableEntity, api.ProblemTooCostly, "%s", stopped).
+			WithHint("if you trust the files, read them on your own machine with `tunemesh dataset preview`, or try a part of the data")
 	case errors.Is(err, reader.ErrBusy):
-		p := problem.New(http.StatusTooManyRequests, api.ProblemTooMany, "%s", err)
-		p.Hint = "wait until your earlier previews and checks have ended"
-		return p
+		return problem.New(http.StatusTooManyRequests, api.ProblemTooMany, "%s", err).
+			WithHint("wait until your earlier previews and checks have ended")
 	case errors.Is(err, consensus.ErrUnknownOutcome):
 		p := problem.New(http.StatusServiceUnavailable, api.ProblemNotLeader, "the server does not know whether this change took effect")
 		p.Outcome = "unknown"
@@ -64,21 +61,19 @@ func (s *Server) asProblem(err error) error {
 	case errors.Is(err, consensus.ErrNotLeader):
 		return problem.NotLeader()
 	case errors.Is(err, consensus.ErrProtocol):
-		p := problem.Conflict("%v", err)
-		p.Hint = "run tunemesh cluster peers to see which servers run an older version"
-		return p
+		return problem.Conflict("%v", err).
+			WithHint("run tunemesh cluster peers to see which servers run an older version")
 	case errors.Is(err, consensus.ErrDiskFull):
-		p := problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "the server's disk is nearly full")
-		p.Hint = "free space on the disk of the control plane's data directory"
-		return p
+		return problem.Unavailable("the server's disk is nearly full").
+			WithHint("free space on the disk of the control plane's data directory")
 	case errors.Is(err, consensus.ErrOverloaded):
-		return problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "the server is overloaded")
+		return problem.Unavailable("the server is overloaded")
 	case errors.Is(err, events.ErrAway), errors.Is(err, events.ErrClosed):
 		return problem.Unavailable("the event store does not respond: try again")
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
-		return problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "the server did not finish in time")
+		return problem.Unavailable("the server did not finish in time")
 	}
-	s.Log.Error("request failed", "err", err)
+	s.Log.Error("request failed", "error", err)
 	return problem.New(http.StatusInternalServerError, api.ProblemInternal, "internal error; see the server's log")
 }
 

@@ -194,7 +194,7 @@ func (s *Server) fresh(ctx context.Context, p ReadParams) error {
 	ctx, cancel := context.WithTimeout(ctx, indexWait)
 	defer cancel()
 	if err := s.Raft.WaitIndex(ctx, p.Index); err != nil {
-		return problem.New(http.StatusServiceUnavailable, api.ProblemOverloaded, "this server has not reached index %d yet", p.Index)
+		return problem.Unavailable("this server has not reached index %d yet", p.Index)
 	}
 	return nil
 }

@@ -77,7 +77,7 @@ func (s *Server) saveSnapshot(w http.ResponseWriter, r *http.Request) error {
 	}, view.WriteSnapshot)
 	if err != nil {
 		// The status has been sent. Without its trailer the file is recognized as damaged.
-		s.Log.Warn("cannot send the whole snapshot", "err", err)
+		s.Log.Warn("cannot send the whole snapshot", "error", err)
 	}
 	return nil
 }
@@ -85,9 +85,8 @@ func (s *Server) saveSnapshot(w http.ResponseWriter, r *http.Request) error {
 func (s *Server) restoreSnapshot(w http.ResponseWriter, r *http.Request) error {
 	force, _ := strconv.ParseBool(r.URL.Query().Get("force"))
 	if s.whole.At().Used() && !force {
-		p := problem.Conflict("this cluster has jobs or datasets, which a restore would discard")
-		p.Hint = "restore into a new cluster, or use --force"
-		return p
+		return problem.Conflict("this cluster has jobs or datasets, which a restore would discard").
+			WithHint("restore into a new cluster, or use --force")
 	}
 	rc := http.NewResponseController(w)
 	defer func() { _ = rc.SetReadDeadline(time.Time{}) }()
