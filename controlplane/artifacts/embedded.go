@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/internal/atomicfile"
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 // EmbeddedConfig configures the embedded object store.
@@ -54,7 +55,7 @@ type identity struct {
 	Sidecar bool `json:"sidecar,omitempty"`
 }
 
-// StartEmbedded starts the child and returns once it answers requests.
+// StartEmbedded starts the child and returns once it responds to requests.
 func StartEmbedded(ctx context.Context, c EmbeddedConfig) (*Embedded, error) {
 	if len(c.Command) == 0 {
 		return nil, errors.New("artifacts: no command given to start the embedded object store")
@@ -115,7 +116,7 @@ func (e *Embedded) Close() error {
 	return nil
 }
 
-// awaitReady retries until the store answers a signed request.
+// awaitReady retries until the store responds to a signed request.
 func (e *Embedded) awaitReady(ctx context.Context) error {
 	for {
 		s, err := Open(ctx, e.config)
@@ -123,16 +124,14 @@ func (e *Embedded) awaitReady(ctx context.Context) error {
 			s.Close()
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if wait.Sleep(ctx, 25*time.Millisecond) != nil {
 			return fmt.Errorf("artifacts: the embedded object store does not respond on %s: %w", e.config.Endpoint, err)
-		case <-time.After(25 * time.Millisecond):
 		}
 	}
 }
 
 // loadIdentity reads keys and port from file, or creates them. A port that is in use is
-// replaced. This invalidates URLs signed for the old port, but agents then ask for new ones.
+// replaced. This invalidates URLs signed for the old port, but agents then request new ones.
 func loadIdentity(file string, sidecar func() bool) (identity, error) {
 	var id identity
 	old, err := os.ReadFile(file)

@@ -35,3 +35,41 @@ func (s *Store) List(ctx context.Context, bucket, prefix string, most int) ([]ap
 	}
 	return out, ctx.Err()
 }
+
+// ListBucket returns all objects of a bucket, without hashes. A missing bucket is empty.
+func (s *Store) ListBucket(ctx context.Context, bucket string) ([]api.Artifact, error) {
+	var out []api.Artifact
+	err := s.walk(ctx, bucket, "", func(o minio.ObjectInfo) error {
+		out = append(out, api.Artifact{Name: o.Key, Size: o.Size, Bucket: bucket, Key: o.Key})
+		return nil
+	})
+	if err != nil && !notFound(err) {
+		return nil, fmt.Errorf("artifacts: list %s: %w", bucket, err)
+	}
+	return out, nil
+}
+
+// Count lists a bucket and returns the number of its objects and their total size.
+func (s *Store) Count(ctx context.Context, bucket string) (objects, bytes int64, err error) {
+	err = s.walk(ctx, bucket, "", func(o minio.ObjectInfo) error { objects, bytes = objects+1, bytes+o.Size; return nil })
+	if err != nil {
+		return 0, 0, fmt.Errorf("artifacts: count bucket %s: %w", bucket, err)
+	}
+	return objects, bytes, nil
+}
+
+// walk calls visit for each object under a prefix.
+func (s *Store) walk(ctx context.Context, bucket, prefix string, visit func(minio.ObjectInfo) error) error {
+	ctx, cancel := context.WithCancel(ctx) // ends the listing early
+	defer cancel()
+	for o := range s.s3.ListObjects(ctx, bucket, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
+		err := o.Err
+		if err == nil {
+			err = visit(o)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}

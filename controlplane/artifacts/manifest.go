@@ -1,10 +1,8 @@
 package artifacts
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -50,11 +48,8 @@ func (s *Store) readManifest(ctx context.Context, key string) (m Manifest, err e
 	if err != nil {
 		return m, err
 	}
-	data, err := io.ReadAll(io.LimitReader(r, maxManifest))
-	if err = errors.Join(err, r.Close()); err == nil {
-		err = json.NewDecoder(bytes.NewReader(data)).Decode(&m)
-	}
-	if err != nil {
+	defer r.Close()
+	if err := json.NewDecoder(io.LimitReader(r, maxManifest)).Decode(&m); err != nil {
 		return m, fmt.Errorf("artifacts: read %s/%s: %w", api.BucketModels, key, err)
 	}
 	return m, nil

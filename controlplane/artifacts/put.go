@@ -13,6 +13,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/transfer"
+	"github.com/tunemesh/tunemesh/internal/filehash"
 )
 
 const (
@@ -34,12 +35,11 @@ func (s *Store) PutFile(ctx context.Context, bucket, key, file string) (api.Arti
 		return api.Artifact{}, fmt.Errorf("artifacts: upload %s: %w", key, err)
 	}
 	defer f.Close()
-	sum := sha256.New()
-	size, err := io.Copy(sum, f)
+	sum, size, err := filehash.Read(ctx, f)
 	if err != nil {
 		return api.Artifact{}, fmt.Errorf("artifacts: upload %s: %w", key, err)
 	}
-	return s.put(ctx, bucket, key, io.NewSectionReader(f, 0, size), size, hex.EncodeToString(sum.Sum(nil)))
+	return s.put(ctx, bucket, key, io.NewSectionReader(f, 0, size), size, sum)
 }
 
 // PutBytes uploads data and sets its SHA-256 as metadata.

@@ -123,27 +123,12 @@ func (s *Store) JobFiles(ctx context.Context, visit func(JobFile)) error {
 				return nil
 			}
 			fence, _ := fenceOf(at[0], o.Key)
-			visit(JobFile{Artifact: api.Artifact{Bucket: at[0], Key: o.Key, Size: o.Size}, Job: job, Fence: fence, Checkpoint: at[0] == api.BucketCheckpoints, Modified: o.LastModified})
+			file := api.Artifact{Bucket: at[0], Key: o.Key, Size: o.Size}
+			visit(JobFile{Artifact: file, Job: job, Fence: fence, Checkpoint: at[0] == api.BucketCheckpoints, Modified: o.LastModified})
 			return nil
 		}); err != nil {
 			return fmt.Errorf("artifacts: list files of jobs: %w", err)
 		}
 	}
 	return nil
-}
-
-// walk calls visit for each object under a prefix.
-func (s *Store) walk(ctx context.Context, bucket, prefix string, visit func(minio.ObjectInfo) error) error {
-	ctx, cancel := context.WithCancel(ctx) // ends the listing early
-	defer cancel()
-	for o := range s.s3.ListObjects(ctx, bucket, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
-		err := o.Err
-		if err == nil {
-			err = visit(o)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return ctx.Err()
 }

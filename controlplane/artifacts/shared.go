@@ -75,8 +75,7 @@ func (s *Store) Present(ctx context.Context, list []api.Artifact) ([]bool, error
 	for i := range list {
 		g.Go(func() error {
 			err := s.Verify(ctx, list[i:i+1])
-			var missing *MissingError
-			if errors.As(err, &missing) {
+			if _, missing := errors.AsType[*MissingError](err); missing {
 				return nil
 			}
 			there[i] = err == nil

@@ -89,26 +89,26 @@ func New(c Config) (*Store, error) {
 // pointless.
 func (s *Store) Prepare(ctx context.Context) error {
 	for _, bucket := range api.Buckets {
-		if err := s.makeBucket(ctx, bucket); err != nil {
+		if err := s.MakeBucket(ctx, bucket); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// IsRefusal reports whether the object store answered and refused: the keys are wrong or lack
+// IsRefusal reports whether the object store responded and refused: the keys are wrong or lack
 // permission.
 func IsRefusal(err error) bool {
-	var answer minio.ErrorResponse
-	if !errors.As(err, &answer) {
+	response, ok := errors.AsType[minio.ErrorResponse](err)
+	if !ok {
 		return false
 	}
-	switch answer.Code {
+	switch response.Code {
 	case "AccessDenied", "InvalidAccessKeyId", "SignatureDoesNotMatch", "AccountProblem", "InvalidBucketName",
 		"XAdminUserNotFound": // versitygw: unknown access key
 		return true
 	}
-	return answer.StatusCode == http.StatusUnauthorized || answer.StatusCode == http.StatusForbidden
+	return response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden
 }
 
 func connect(endpoint string, c Config, t *http.Transport) (*minio.Client, error) {
@@ -126,7 +126,8 @@ func connect(endpoint string, c Config, t *http.Transport) (*minio.Client, error
 	return client, nil
 }
 
-func (s *Store) makeBucket(ctx context.Context, bucket string) error {
+// MakeBucket creates a bucket unless it exists.
+func (s *Store) MakeBucket(ctx context.Context, bucket string) error {
 	there, err := s.s3.BucketExists(ctx, bucket)
 	if err != nil {
 		return fmt.Errorf("artifacts: check bucket %s: %w", bucket, err)
@@ -148,7 +149,7 @@ func (s *Store) makeBucket(ctx context.Context, bucket string) error {
 // Close closes idle connections.
 func (s *Store) Close() { s.transport.CloseIdleConnections() }
 
-// Ping returns nil if the object store answers.
+// Ping returns nil if the object store responds.
 func (s *Store) Ping(ctx context.Context) error {
 	there, err := s.s3.BucketExists(ctx, api.BucketArtifacts)
 	if err != nil {
@@ -184,7 +185,7 @@ func (e *MissingError) Error() string {
 
 // Verify returns a *MissingError if an artifact is not in the object store with its size and,
 // if the object has one, its SHA-256. So a manifest never lists what does not exist. Any other
-// error means that the store did not answer.
+// error means that the store did not respond.
 func (s *Store) Verify(ctx context.Context, list []api.Artifact) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(8)

@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"runtime"
 	"time"
+
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 // Restarts of the child wait between restartFirst and restartMax. A child that ran for longer
@@ -24,7 +26,7 @@ func (e *Embedded) supervise(ctx context.Context) {
 	// goroutine keeps its thread.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	wait := restartFirst
+	pause := restartFirst
 	for {
 		began := time.Now()
 		err := e.runOnce(ctx)
@@ -32,15 +34,13 @@ func (e *Embedded) supervise(ctx context.Context) {
 			return
 		}
 		if time.Since(began) > healthyAfter {
-			wait = restartFirst
+			pause = restartFirst
 		}
-		e.log.Warn("embedded object store exited; restarting it", "err", err, "wait", wait)
-		select {
-		case <-ctx.Done():
+		e.log.Warn("embedded object store exited; restarting it", "error", err, "wait", pause)
+		if wait.Sleep(ctx, pause) != nil {
 			return
-		case <-time.After(wait):
 		}
-		wait = min(2*wait, restartMax)
+		pause = min(2*pause, restartMax)
 	}
 }
 
@@ -64,7 +64,7 @@ func (e *Embedded) runOnce(ctx context.Context) error {
 	e.setPID(cmd.Process.Pid)
 	defer e.setPID(0)
 	if _, err := stdin.Write(append(line, '\n')); err != nil {
-		e.log.Warn("cannot send the config to the embedded object store", "err", err)
+		e.log.Warn("cannot send the config to the embedded object store", "error", err)
 	}
 	finished := make(chan struct{})
 	released := make(chan struct{})

@@ -61,7 +61,7 @@ func run(stdin io.Reader) error {
 	}()
 	failed := make(chan error, 1)
 	// Keep-alive stays off. With it, after a zero-byte PUT from minio-go the connection
-	// returns each answer to the wrong request.
+	// returns each response to the wrong request.
 	go func() { failed <- server.ServeMultiPort([]string{o.Address}) }()
 	select {
 	case err := <-failed:
