@@ -170,7 +170,7 @@ func (d *Disk) release(h *handle) {
 	// left to write: whoever reopens the job in the meantime reads all of it.
 	for _, h := range out {
 		if err := h.log.close(); err != nil {
-			d.config.Log.Warn("cannot close an event log", "job", h.job, "err", err)
+			d.config.Log.Warn("cannot close an event log", "job", h.job, "error", err)
 		}
 	}
 }

@@ -307,7 +307,7 @@ func TestTheLogOfADeletedJobIsRemoved(t *testing.T) {
 	d := openIn(t, events.DiskConfig{Dir: t.TempDir()})
 	defer d.Close()
 	for range 2 { // after a late append too
-		if _, err := events.AppendState(t.Context(), d, "j", 1, []api.Event{{Message: "x"}}); err != nil {
+		if _, err := (events.Projection{Log: d}).AppendState(t.Context(), "j", 1, []api.Event{{Message: "x"}}); err != nil {
 			t.Fatal(err)
 		}
 		if err := d.Remove(t.Context(), "j"); err != nil {

@@ -7,12 +7,6 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 )
 
-// AppendState appends the control plane's STATE events. firstSeq is the number of the first
-// transition. It returns what Log.Append returns.
-func AppendState(ctx context.Context, log Log, job string, firstSeq uint64, events []api.Event) (next uint64, err error) {
-	return log.Append(ctx, job, SourceState, firstSeq, events)
-}
-
 // Projection gives the dispatcher access to a Log.
 type Projection struct {
 	Log Log
@@ -22,7 +16,7 @@ type Projection struct {
 // returns the number of the next transition that the log needs. If that is below firstSeq,
 // nothing was appended.
 func (p Projection) AppendState(ctx context.Context, job string, firstSeq uint64, events []api.Event) (next uint64, err error) {
-	next, err = AppendState(ctx, p.Log, job, firstSeq, events)
+	next, err = p.Log.Append(ctx, job, SourceState, firstSeq, events)
 	if errors.Is(err, ErrHole) {
 		return next, nil
 	}

@@ -118,7 +118,7 @@ func (l *jobLog) retainLocked() {
 			return
 		}
 		if err := os.Remove(oldest.path); err != nil {
-			l.config.Log.Warn("cannot delete an old event log segment", "job", l.job, "err", err)
+			l.config.Log.Warn("cannot delete an old event log segment", "job", l.job, "error", err)
 			return
 		}
 		size -= oldest.size

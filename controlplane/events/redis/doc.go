@@ -40,7 +40,7 @@
 //
 // Each job with waiting readers has one follower in this process. It runs one blocking XREAD
 // and serves its readers from memory. All other reads use XRANGE. While a job is followed, a
-// Read at its end is answered from memory. That includes everything that this process appended,
+// Read at its end is served from memory. That includes everything that this process appended,
 // and events from other servers after about one round trip. The loss of a stream is noticed at
 // this process's next append or within a second. Until then, readers may get events of the lost
 // stream from memory, all of which were acknowledged.

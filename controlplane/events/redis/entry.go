@@ -74,17 +74,17 @@ func (l *Log) appendPart(ctx context.Context, job, source string, firstSeq uint6
 	args = append(args, source, firstSeq, now.UnixMilli(), strconv.FormatUint(rand.Uint64(), 36), l.config.KeepBytes, oldest, archived)
 	args = append(args, part...)
 	stream, counters := l.keys(job)
-	answer, err := appender.Run(ctx, l.client, []string{stream, counters}, args...).Slice()
+	reply, err := appender.Run(ctx, l.client, []string{stream, counters}, args...).Slice()
 	if err != nil {
 		return s, err
 	}
-	if len(answer) != 4 {
-		return s, fmt.Errorf("the script returned %d values, want 4", len(answer))
+	if len(reply) != 4 {
+		return s, fmt.Errorf("the script returned %d values, want 4", len(reply))
 	}
-	ok, _ := answer[0].(int64)
-	next, _ := answer[1].(int64)
-	last, _ := answer[2].(int64)
-	s.gen, _ = answer[3].(string)
+	ok, _ := reply[0].(int64)
+	next, _ := reply[1].(int64)
+	last, _ := reply[2].(int64)
+	s.gen, _ = reply[3].(string)
 	s.hole, s.next, s.last = ok == 0, uint64(next), uint64(last)
 	return s, nil
 }

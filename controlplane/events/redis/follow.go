@@ -13,6 +13,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/events"
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 // block is how long Redis holds a read that finds nothing. Canceling its context does not end the
@@ -132,11 +133,11 @@ func (l *Log) over(f *follower) bool {
 }
 
 func (f *follower) run() {
-	l, wait := f.log, firstBackoff
+	l, pause := f.log, firstBackoff
 	for !l.over(f) {
 		err := f.step(l.life)
 		if err == nil {
-			wait = firstBackoff
+			pause = firstBackoff
 			if l.unreachable.CompareAndSwap(true, false) {
 				l.config.Log.Info("the event store is reachable again", "store", l.where)
 			}
@@ -147,16 +148,11 @@ func (f *follower) run() {
 		}
 		f.doubt()
 		if l.unreachable.CompareAndSwap(false, true) {
-			l.config.Log.Warn("cannot follow events; retrying", "store", l.where, "job", f.job, "err", l.fault("follow", err))
+			l.config.Log.Warn("cannot follow events; retrying", "store", l.where, "job", f.job, "error", l.fault("follow", err))
 		}
 		// The jitter keeps followers from retrying all at once.
-		timer := time.NewTimer(wait/2 + rand.N(wait))
-		select {
-		case <-l.life.Done():
-		case <-timer.C:
-		}
-		timer.Stop()
-		wait = min(2*wait, lastBackoff)
+		_ = wait.Sleep(l.life, pause/2+rand.N(pause))
+		pause = min(2*pause, lastBackoff)
 	}
 }
 

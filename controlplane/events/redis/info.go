@@ -8,7 +8,7 @@ import (
 )
 
 // ConnectedClients returns the number of clients connected to Redis. In a cluster it is that of
-// the node that answered.
+// the node that responded.
 func (l *Log) ConnectedClients(ctx context.Context) (int, error) {
 	text, err := l.client.Info(ctx, "clients").Result()
 	if err != nil {

@@ -114,7 +114,7 @@ func Open(ctx context.Context, c Config) (*Log, error) {
 	l.client, l.tails = clients(t, c.Followed)
 	l.life, l.end = context.WithCancel(context.Background())
 	if err := l.check(ctx); err != nil && c.AllowRefusal {
-		c.Log.Error("the event store refuses access; live events are missing until this is repaired", "store", l.where, "err", err)
+		c.Log.Error("the event store refuses access; live events are missing until this is repaired", "store", l.where, "error", err)
 	} else if err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
@@ -128,7 +128,7 @@ func clients(t target, followed int) (commands, tails goredis.UniversalClient) {
 		o.DialerRetries = 1
 		o.ContextTimeoutEnabled = true
 		o.PipelinePoolSize = -1
-		// This is a feature of Redis Enterprise. Other servers answer it with an error.
+		// This is a feature of Redis Enterprise. Other servers respond with an error.
 		o.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
 		return o
 	}
@@ -151,7 +151,7 @@ func (l *Log) check(ctx context.Context) error {
 	defer cancel()
 	if err := l.client.Ping(ctx).Err(); err != nil {
 		if err = l.fault("ping", err); errors.Is(err, events.ErrAway) {
-			l.config.Log.Warn("the event store is not reachable yet", "store", l.where, "err", err)
+			l.config.Log.Warn("the event store is not reachable yet", "store", l.where, "error", err)
 			return nil
 		}
 		return err
@@ -191,20 +191,22 @@ func (l *Log) fault(doing string, err error) error {
 		return fmt.Errorf("events/redis: %s is full (maxmemory), %s: %w: %w", l.where, doing, events.ErrAway, err)
 	case strings.Contains(err.Error(), "equal or smaller than the target stream top item"):
 		return fmt.Errorf("events/redis: %s: %s: the stream is ahead of its counters because somebody changed them: delete the key that ends in :n to count again: %w", l.where, doing, err)
-	case isAnswer(err):
+	case isRefusal(err):
 		return fmt.Errorf("events/redis: %s: %s: %w", l.where, doing, err)
 	}
 	return fmt.Errorf("events/redis: %s: %s: %w: %w", l.where, doing, events.ErrAway, err)
 }
 
-// isAnswer reports whether a server refused a command for good. Some answers only mean "not
+// isRefusal reports whether a server refused a command for good. Some replies only mean "not
 // now".
-func isAnswer(err error) bool {
-	var answer goredis.Error
-	if !errors.As(err, &answer) || errors.Is(err, goredis.Nil) {
+func isRefusal(err error) bool {
+	if _, replied := errors.AsType[goredis.Error](err); !replied || errors.Is(err, goredis.Nil) {
 		return false
 	}
-	for _, temporary := range []string{"LOADING", "READONLY", "MASTERDOWN", "CLUSTERDOWN", "TRYAGAIN", "BUSY", "MISCONF", "NOREPLICAS", "UNBLOCKED", "MOVED", "ASK", "ERR max number of clients"} {
+	for _, temporary := range []string{
+		"LOADING", "READONLY", "MASTERDOWN", "CLUSTERDOWN", "TRYAGAIN", "BUSY", "MISCONF", "NOREPLICAS", "UNBLOCKED",
+		"MOVED", "ASK", "ERR max number of clients",
+	} {
 		if strings.HasPrefix(err.Error(), temporary) {
 			return false
 		}

@@ -79,7 +79,7 @@ func (l *Log) Read(ctx context.Context, job string, after uint64, max int) ([]ap
 	return out, nil
 }
 
-// Generation implements events.Log. For a followed job it answers from memory.
+// Generation implements events.Log. For a followed job it reads from memory.
 func (l *Log) Generation(ctx context.Context, job string) (string, error) {
 	if err := events.CheckNames(job, events.SourceState); err != nil {
 		return "", err
