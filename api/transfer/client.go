@@ -101,7 +101,7 @@ type StatusError struct {
 }
 
 func (e *StatusError) Error() string {
-	text := fmt.Sprintf("%s %s answered %d %s", e.Method, e.URL, e.Code, http.StatusText(e.Code))
+	text := fmt.Sprintf("%s %s responded with %d %s", e.Method, e.URL, e.Code, http.StatusText(e.Code))
 	if e.Reason != "" {
 		text += " (" + e.Reason + ")"
 	}
@@ -118,24 +118,24 @@ var damagedBody = map[string]bool{
 // permanent reports whether the same request would fail again, for example because its URL has
 // expired. A conflict passes: another request changes the same object, or a folder of the store.
 func (e *StatusError) permanent() bool {
-	return e.Code >= 400 && e.Code < 500 && e.Code != http.StatusRequestTimeout && e.Code != http.StatusTooManyRequests && e.Code != http.StatusConflict && !damagedBody[e.Reason]
+	passes := e.Code == http.StatusRequestTimeout || e.Code == http.StatusTooManyRequests || e.Code == http.StatusConflict
+	return e.Code/100 == 4 && !passes && !damagedBody[e.Reason]
 }
 
 func statusError(method, link string, resp *http.Response) *StatusError {
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10))
-	var answer struct{ Code string }
-	_ = xml.Unmarshal(body, &answer)
-	if len(answer.Code) > 100 {
-		answer.Code = ""
+	var document struct{ Code string }
+	_ = xml.Unmarshal(body, &document)
+	if len(document.Code) > 100 {
+		document.Code = ""
 	}
-	return &StatusError{Method: method, URL: withoutQuery(link), Code: resp.StatusCode, Reason: answer.Code}
+	return &StatusError{Method: method, URL: withoutQuery(link), Code: resp.StatusCode, Reason: document.Code}
 }
 
 // requestError describes a failed request without the query of its URL, which contains the
 // signature.
 func requestError(ctx context.Context, method, link string, err error) error {
-	var wrapped *url.Error
-	if errors.As(err, &wrapped) {
+	if wrapped, ok := errors.AsType[*url.Error](err); ok {
 		err = wrapped.Err
 	}
 	if errors.Is(context.Cause(ctx), ErrStalled) {

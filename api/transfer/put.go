@@ -38,14 +38,14 @@ type Piece struct {
 // the client has read the reason. Send returns ErrChanged if From no longer contains the bytes
 // with the hash p.SHA256.
 func (c Client) Send(ctx context.Context, p Piece, link string, renew func(context.Context) (string, error)) error {
-	begin, refused, unanswered, first := time.Now(), 0, 0, c.stall()
+	begin, refused, silent, first := time.Now(), 0, 0, c.stall()
 	for n := 0; ; n++ {
 		err := c.put(ctx, p, link)
 		var status *StatusError
 		if errors.As(err, &status) {
-			unanswered = 0
+			silent = 0
 		} else {
-			unanswered++
+			silent++
 		}
 		switch {
 		case err == nil:
@@ -64,7 +64,7 @@ func (c Client) Send(ctx context.Context, p Piece, link string, renew func(conte
 		if err := c.pause(ctx, n); err != nil {
 			return err
 		}
-		if status != nil && status.Code == http.StatusForbidden || unanswered > 0 && unanswered%relinkAfter == 0 {
+		if status != nil && status.Code == http.StatusForbidden || silent > 0 && silent%relinkAfter == 0 {
 			if link, err = renew(ctx); err != nil {
 				return err
 			}
