@@ -262,7 +262,7 @@ func TestTheStatusNamesAServerThatIsDown(t *testing.T) {
 	for _, a := range s.Attention {
 		problems = append(problems, a.Problem)
 	}
-	if all := strings.Join(problems, "\n"); !strings.Contains(all, "no leader") || !strings.Contains(all, "server second does not answer: connection refused") {
+	if all := strings.Join(problems, "\n"); !strings.Contains(all, "no leader") || !strings.Contains(all, "server second does not respond: connection refused") {
 		t.Errorf("needs attention:\n%s", all)
 	}
 }

@@ -45,7 +45,7 @@ func expiredAt(view state.View, now time.Time) ([]expired, error) {
 	for i, j := range ended {
 		switch {
 		case tooOld(*j.FinishedAt):
-			out = append(out, expired{kind: api.DeletionJob, id: j.ID, reason: fmt.Sprintf("it ended %d days ago", int(now.Sub(*j.FinishedAt)/day))})
+			out = append(out, expired{kind: api.DeletionJob, id: j.ID, reason: fmt.Sprintf("it ended %d days ago", now.Sub(*j.FinishedAt)/day)})
 		case limit.Jobs > 0 && i >= limit.Jobs:
 			out = append(out, expired{kind: api.DeletionJob, id: j.ID, reason: fmt.Sprintf("newer jobs have ended, and the limit is %d", limit.Jobs)})
 		default:
@@ -104,7 +104,7 @@ func (c *Collector) expire(ctx context.Context, e expired, by string) (bool, err
 	}
 	_, err := c.Raft.Apply(ctx, command)
 	if errors.Is(err, state.ErrConflict) || errors.Is(err, state.ErrNotFound) {
-		c.Log.Info("keeping something although it is old", "kind", e.kind, "id", e.id, "why", err)
+		c.Log.Info("keeping something although it is old", "kind", e.kind, "id", e.id, "error", err)
 		return false, nil
 	}
 	return err == nil, err

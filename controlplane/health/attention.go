@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // Pages of the documentation. Each explains one problem.
@@ -75,7 +76,7 @@ func (l *list) servers(s api.Status) {
 			continue // an autoscaler stops and starts them; the leader forgets those that are gone
 		}
 		if server.Error != "" {
-			l.add(pageServerDown, "start it again; if it is gone for good: tunemesh cluster remove "+server.Name, "server %s does not answer: %s", server.Name, server.Error)
+			l.add(pageServerDown, "start it again; if it is gone for good: tunemesh cluster remove "+server.Name, "server %s does not respond: %s", server.Name, server.Error)
 			continue
 		}
 		versions[server.Version] = append(versions[server.Version], server.Name)
@@ -103,19 +104,19 @@ func (l *list) servers(s api.Status) {
 func (l *list) stores(s api.Status) {
 	report := func(page, do, what string, reason func(api.ServerStatus) string) {
 		var names []string
-		why, asked := "", 0
+		why, reachable := "", 0
 		for _, server := range s.Servers {
 			if server.Error != "" {
 				continue
 			}
-			asked++
+			reachable++
 			if r := reason(server); r != "" {
 				names, why = append(names, server.Name), cmp.Or(why, r)
 			}
 		}
 		switch {
 		case len(names) == 0:
-		case len(names) == asked:
+		case len(names) == reachable:
 			l.add(page, do, "%s cannot be used: %s", what, why)
 		default:
 			l.add(page, do, "%s cannot be used by %s: %s", what, strings.Join(names, " and "), why)
@@ -165,12 +166,12 @@ func onOneMachine(s api.Status) bool {
 func (l *list) disks(s api.Status) {
 	for _, server := range s.Servers {
 		if d := server.Disk; d != nil && almostFull(d.FreeBytes, d.TotalBytes) {
-			l.add(pageServerDisk, "free space in "+d.Path+", or delete old jobs: tunemesh gc --dry-run", "the disk of server %s is almost full: %s free", server.Name, size(d.FreeBytes))
+			l.add(pageServerDisk, "free space in "+d.Path+", or delete old jobs: tunemesh gc --dry-run", "the disk of server %s is almost full: %s free", server.Name, human.Bytes(d.FreeBytes))
 		}
 	}
 	for _, n := range s.Nodes {
 		if n.Status == api.NodeAlive && n.DiskFreeBytes > 0 && n.DiskFreeBytes < 5*gib {
-			l.add(pageNodeDisk, "delete files on it that nobody needs", "the disk of node %s is almost full: %s free", n.Name, size(n.DiskFreeBytes))
+			l.add(pageNodeDisk, "delete files on it that nobody needs", "the disk of node %s is almost full: %s free", n.Name, human.Bytes(n.DiskFreeBytes))
 		}
 	}
 }
@@ -178,13 +179,6 @@ func (l *list) disks(s api.Status) {
 // almostFull ignores the percentage of huge disks and of the last gigabytes of small ones.
 func almostFull(free, total int64) bool {
 	return free < gib || free < 20*gib && free < total/10
-}
-
-func size(bytes int64) string {
-	if bytes < 1e9 {
-		return fmt.Sprintf("%d MB", bytes/1e6)
-	}
-	return fmt.Sprintf("%.1f GB", float64(bytes)/1e9)
 }
 
 func (l *list) nodes(s api.Status) {
@@ -195,7 +189,7 @@ func (l *list) nodes(s api.Status) {
 		case n.Approval != "":
 		case n.Status != api.NodeDisconnected:
 			if n.IdleGPU != "" {
-				l.add(pageGPU, "on that machine, run: tunemesh engine install peft", "the %s of node %s is idle: nothing installed there can train on it", n.IdleGPU, n.Name)
+				l.add(pageGPU, "on that node, run: tunemesh engine install peft", "the %s of node %s is idle: nothing installed there can train on it", n.IdleGPU, n.Name)
 			}
 		default:
 			since := ""
