@@ -68,7 +68,7 @@ type Metrics struct {
 // the buckets, which the dashboards and alerts use.
 var latencyBuckets = []float64{.0001, .0005, .001, .005, .01, .05, .1, .5, 1, 5, 10}
 
-// stageBuckets range from a short validation to a day of training, in seconds.
+// stageBuckets range from a short validation to a training run of a day, in seconds.
 var stageBuckets = []float64{1, 5, 15, 60, 300, 900, 3600, 4 * 3600, 12 * 3600, 24 * 3600}
 
 // New creates and registers the metrics of a server.
@@ -91,7 +91,7 @@ func New(r prometheus.Registerer, c Config) (*Metrics, error) {
 		quantiles:  prometheus.NewSummaryVec(prometheus.SummaryOpts{Name: "rq_job_duration_seconds", Help: "Alias of stage_duration_seconds for dashboards that know this name: quantiles over the last hour.", Objectives: map[float64]float64{.5: .05, .95: .005, .99: .001}, MaxAge: time.Hour}, []string{"queue"}),
 	}
 	for _, collector := range []prometheus.Collector{m.planning, m.placements, m.refused, m.expired, m.lost, m.ended, m.quantiles, m.unsaved,
-		&shared{c}, &own{c}, &health{c}, &backups{c}, m.stores} {
+		scraped{m.stores}} {
 		if err := r.Register(collector); err != nil {
 			return nil, fmt.Errorf("metrics: register: %w", err)
 		}
@@ -106,6 +106,37 @@ func New(r prometheus.Registerer, c Config) (*Metrics, error) {
 		}
 	}
 	return m, nil
+}
+
+// scraped collects the metrics that are read from their sources at each scrape.
+type scraped struct{ *stores }
+
+// descs describes them all.
+var descs []*prometheus.Desc
+
+func desc(name, help string, labels ...string) *prometheus.Desc {
+	descs = append(descs, prometheus.NewDesc(name, help, labels, nil))
+	return descs[len(descs)-1]
+}
+
+// gauge reports one value.
+type gauge func(d *prometheus.Desc, value float64, labels ...string)
+
+func (scraped) Describe(ch chan<- *prometheus.Desc) {
+	for _, d := range descs {
+		ch <- d
+	}
+}
+
+func (s scraped) Collect(ch chan<- prometheus.Metric) {
+	report := func(d *prometheus.Desc, value float64, labels ...string) {
+		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
+	}
+	s.collectMesh(report)
+	s.collectRaft(report)
+	s.collectHealth(report)
+	s.collectBackups(report)
+	s.collect(ch, report)
 }
 
 // Close stops counting the objects of buckets.

@@ -1,12 +1,5 @@
 package metrics
 
-import (
-	"github.com/prometheus/client_golang/prometheus"
-)
-
-// own collects this server's Raft and gossip metrics.
-type own struct{ Config }
-
 var (
 	raftLeader    = desc("raft_leader", "1 on the server that leads, 0 on the others.")
 	raftHasLeader = desc("raft_has_leader", "1 if this server knows a leader.")
@@ -21,17 +14,9 @@ var (
 	gossipMembers = desc("gossip_members", "Servers and agents that this server sees by gossip, including itself.", "role")
 )
 
-func (o *own) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{raftLeader, raftHasLeader, raftReady, raftTerm, raftLast, raftCommit, raftApplied, raftContact, raftVoters, raftReplicas, gossipMembers} {
-		ch <- d
-	}
-}
-
-func (o *own) Collect(ch chan<- prometheus.Metric) {
-	r := o.Raft()
-	gauge := func(d *prometheus.Desc, v float64) {
-		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v)
-	}
+// collectRaft reports this server's Raft and gossip metrics.
+func (c Config) collectRaft(gauge gauge) {
+	r := c.Raft()
 	gauge(raftLeader, boolValue(r.Leader))
 	gauge(raftHasLeader, boolValue(r.HasLeader))
 	gauge(raftReady, boolValue(r.Ready))
@@ -41,16 +26,16 @@ func (o *own) Collect(ch chan<- prometheus.Metric) {
 	gauge(raftApplied, float64(r.Applied))
 	gauge(raftVoters, float64(r.Voters))
 	gauge(raftReplicas, float64(r.Replicas))
-	if o.Gossip != nil {
-		for role, n := range o.Gossip() {
-			ch <- prometheus.MustNewConstMetric(gossipMembers, prometheus.GaugeValue, float64(n), role)
+	if c.Gossip != nil {
+		for role, n := range c.Gossip() {
+			gauge(gossipMembers, float64(n), role)
 		}
 	}
 	switch {
 	case r.Leader:
 		gauge(raftContact, 0)
 	case !r.Contact.IsZero():
-		gauge(raftContact, max(0, o.Clock().Sub(r.Contact).Seconds()))
+		gauge(raftContact, max(0, c.Clock().Sub(r.Contact).Seconds()))
 	}
 }
 
@@ -59,4 +44,29 @@ func boolValue(b bool) float64 {
 		return 1
 	}
 	return 0
+}
+
+var (
+	objectStoreUp = desc("object_store_up", "1 if this server can use the object store.")
+	diskFree      = desc("server_disk_free_bytes", "Free space on the disk with this server's data folder.")
+	diskSize      = desc("server_disk_size_bytes", "Size of the disk with this server's data folder.")
+	certificate   = desc("certificate_expiry_timestamp_seconds", "Unix time at which the certificate in this server's data folder expires.")
+)
+
+// collectHealth reports what this server needs to work: its object store, its disk and its certificate.
+func (c Config) collectHealth(gauge gauge) {
+	if c.ObjectStoreUp != nil {
+		gauge(objectStoreUp, boolValue(c.ObjectStoreUp()))
+	}
+	if c.Disk != nil {
+		if free, size, ok := c.Disk(); ok {
+			gauge(diskFree, float64(free))
+			gauge(diskSize, float64(size))
+		}
+	}
+	if c.CertificateExpiry != nil {
+		if at := c.CertificateExpiry(); !at.IsZero() {
+			gauge(certificate, float64(at.Unix()))
+		}
+	}
 }

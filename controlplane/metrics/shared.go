@@ -3,15 +3,9 @@ package metrics
 import (
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
-
-// shared collects metrics of the mesh as a whole. It returns nothing on a server that does not
-// lead.
-type shared struct{ Config }
 
 var (
 	queueDepth  = desc("queue_depth", "Ready stages that wait for a node, by kind.", "queue")
@@ -26,30 +20,19 @@ var (
 	projection  = desc("event_projection_backlog_jobs", "Jobs with state changes that may not be in the event log yet.")
 )
 
-func desc(name, help string, labels ...string) *prometheus.Desc {
-	return prometheus.NewDesc(name, help, labels, nil)
-}
-
-func (s *shared) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{queueDepth, rqDepth, oldestWait, running, unknown, nodes, drained, silentNodes, deadLetters, projection} {
-		ch <- d
-	}
-}
-
-func (s *shared) Collect(ch chan<- prometheus.Metric) {
-	if !s.Raft().Leader {
+// collectMesh reports metrics of the mesh as a whole. It reports nothing on a server that does not
+// lead.
+func (c Config) collectMesh(gauge gauge) {
+	if !c.Raft().Leader {
 		return
 	}
-	view := s.Store.At()
-	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
-		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
-	}
+	view := c.Store.At()
 	depth, wait := map[string]int{}, map[string]time.Duration{}
 	for _, stage := range view.ReadyStages() {
 		depth[stage.Kind]++
-		wait[stage.Kind] = max(wait[stage.Kind], waited(stage, s.Clock()))
+		wait[stage.Kind] = max(wait[stage.Kind], waited(stage, c.Clock()))
 	}
-	live, silent := s.attempts(view)
+	live, silent := c.attempts(view)
 	for _, q := range queues() {
 		gauge(queueDepth, float64(depth[q]), q)
 		gauge(rqDepth, float64(depth[q]), q)
@@ -57,7 +40,7 @@ func (s *shared) Collect(ch chan<- prometheus.Metric) {
 		gauge(running, float64(live[q]), q)
 	}
 	gauge(unknown, float64(silent))
-	s.nodes(view, gauge)
+	c.nodes(view, gauge)
 	gauge(deadLetters, float64(len(view.DeadLetters(""))))
 	gauge(projection, float64(len(view.TransitionBacklogs())))
 }
@@ -74,7 +57,7 @@ func waited(stage api.Stage, now time.Time) time.Duration {
 	return max(0, now.Sub(*since))
 }
 
-func (s *shared) attempts(view state.View) (live map[string]int, silent int) {
+func (c Config) attempts(view state.View) (live map[string]int, silent int) {
 	live = map[string]int{}
 	for _, n := range view.Nodes() {
 		for _, a := range view.AttemptsOnNode(n.ID) {
@@ -91,11 +74,11 @@ func (s *shared) attempts(view state.View) (live map[string]int, silent int) {
 	return live, silent
 }
 
-func (s *shared) nodes(view state.View, gauge func(*prometheus.Desc, float64, ...string)) {
+func (c Config) nodes(view state.View, gauge gauge) {
 	status := map[api.NodeStatus]int{}
 	draining, silent := 0, 0
 	for _, n := range view.Nodes() {
-		s.FillNode(&n)
+		c.FillNode(&n)
 		status[n.Status]++
 		switch {
 		case n.Drain:

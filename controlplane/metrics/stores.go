@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 const (
@@ -46,25 +47,19 @@ func (s *stores) close() {
 
 var (
 	redisClients = desc("redis_connected_clients", "Clients that are connected to the event log's Redis.")
-	redisUp      = desc("redis_up", "1 if the event log's Redis answers.")
+	redisUp      = desc("redis_up", "1 if the event log's Redis responds.")
 	objectCount  = desc("minio_bucket_objects_total", "Objects in a bucket of the object store, counted by the leader at least every 6 minutes.", "bucket")
 	objectBytes  = desc("minio_bucket_usage_bytes", "Bytes in a bucket of the object store, counted by the leader at least every 6 minutes.", "bucket")
 )
 
-func (s *stores) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{redisClients, redisUp, objectCount, objectBytes} {
-		ch <- d
-	}
-}
-
-func (s *stores) Collect(ch chan<- prometheus.Metric) {
+func (s *stores) collect(ch chan<- prometheus.Metric, gauge gauge) {
 	if s.RedisClients != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), storeTimeout)
 		n, err := s.RedisClients(ctx)
 		cancel()
-		ch <- prometheus.MustNewConstMetric(redisUp, prometheus.GaugeValue, boolValue(err == nil))
+		gauge(redisUp, boolValue(err == nil))
 		if err == nil {
-			ch <- prometheus.MustNewConstMetric(redisClients, prometheus.GaugeValue, float64(n))
+			gauge(redisClients, float64(n))
 		}
 	}
 	if s.Objects == nil || !s.Raft().Leader {
@@ -74,7 +69,7 @@ func (s *stores) Collect(ch chan<- prometheus.Metric) {
 		// Untyped: existing dashboards require this name, which ends like that of a counter,
 		// but the value can decrease.
 		ch <- prometheus.MustNewConstMetric(objectCount, prometheus.UntypedValue, float64(o.Count), bucket)
-		ch <- prometheus.MustNewConstMetric(objectBytes, prometheus.GaugeValue, float64(o.Bytes), bucket)
+		gauge(objectBytes, float64(o.Bytes), bucket)
 	}
 }
 
@@ -97,8 +92,7 @@ func (m *Metrics) Buckets(ctx context.Context) []api.BucketSize {
 		return nil
 	}
 	counted := m.stores.count()
-	for counted == nil && ctx.Err() == nil {
-		time.Sleep(10 * time.Millisecond)
+	for counted == nil && wait.Sleep(ctx, 10*time.Millisecond) == nil {
 		counted = m.stores.count()
 	}
 	var out []api.BucketSize
