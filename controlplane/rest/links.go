@@ -12,10 +12,10 @@ import (
 )
 
 // linkTime is how long presigned URLs for people are valid. The object store checks a URL when a
-// request starts, so a download may take longer. Clients ask for a new URL to resume one.
+// request starts, so a download may take longer. Clients request a new URL to resume one.
 const linkTime = 10 * time.Minute
 
-// limitLinks makes the presigned URLs in the answers to people short-lived, and never valid for
+// limitLinks makes the presigned URLs in responses to people short-lived, and never valid for
 // longer than their token. Agents need theirs for the whole attempt.
 func (s *Server) limitLinks(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

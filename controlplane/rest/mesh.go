@@ -109,7 +109,7 @@ func (s *Server) readyz(ctx context.Context, _ *struct{}) (*one[health], error) 
 	ctx, cancel := context.WithTimeout(ctx, readyTime)
 	defer cancel()
 	if err := s.Objects.Ping(ctx); err != nil {
-		return nil, problem.New(http.StatusServiceUnavailable, api.ProblemNotReady, "the object store does not answer: %v", err)
+		return nil, problem.New(http.StatusServiceUnavailable, api.ProblemNotReady, "the object store does not respond: %v", err)
 	}
 	if s.Raft.IsLeader() {
 		if err := s.Raft.ConsistentRead(ctx); err != nil {
