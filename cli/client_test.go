@@ -201,7 +201,7 @@ func TestALoginKeepsThoseOfOtherMeshes(t *testing.T) {
 	if r := l.run("login", dev.URL); r.code != 0 {
 		t.Fatalf("login with the saved token: exit code %d, %s", r.code, r.err)
 	}
-	if c, err := app.LoadContext(path); err != nil || c.Server != dev.URL {
+	if c, err := app.LoadLogins(path); err != nil || c.Server != dev.URL {
 		t.Errorf("after the login, commands use %v, %v", c, err)
 	}
 	if r := l.run("job", "list", "--server", lab.URL); r.code != 0 {
@@ -223,14 +223,14 @@ func TestTheLatestLocalMeshIsTheDefault(t *testing.T) {
 
 func TestContextFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "a", "b", "context.json")
-	if c, err := app.LoadContext(path); err != nil || c != (app.Context{}) {
+	if c, err := app.LoadLogins(path); err != nil || c.Context != (app.Context{}) {
 		t.Errorf("no file: %v, %v", c, err)
 	}
 	want := app.Context{Server: "http://127.0.0.1:7700", Token: "secret"}
 	if err := app.SaveContext(path, want); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := app.LoadContext(path); err != nil || got != want {
+	if got, err := app.LoadLogins(path); err != nil || got.Context != want {
 		t.Errorf("got %v, %v", got, err)
 	}
 	if got := tree(t, filepath.Dir(path)); got != "context.json" {
@@ -239,7 +239,7 @@ func TestContextFile(t *testing.T) {
 	if err := os.WriteFile(path, []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := app.LoadContext(path); err == nil || !strings.Contains(err.Error(), "tunemesh login") {
+	if _, err := app.LoadLogins(path); err == nil || !strings.Contains(err.Error(), "tunemesh login") {
 		t.Errorf("a damaged file: %v", err)
 	}
 	env := map[string]string{"HOME": "/home/x", "XDG_CONFIG_HOME": "relative"}

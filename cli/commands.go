@@ -23,15 +23,12 @@ func Commands(o app.Options) []*cobra.Command {
 		a.WorkspaceFlag(c)
 	}
 	commands = append(commands,
-		jobs.ArtifactCommand(a), jobs.CheckpointCommand(a), nodes.Command(a), ai.Command(a), ai.MCPCommand(a),
+		jobs.ArtifactCommand(a), jobs.CheckpointCommand(a), nodes.Command(a), ai.Command(a), ai.MCPCommand(a), talk.ChatCommand(a),
 		cluster.Command(a), cluster.StatusCommand(a), cluster.StorageCommand(a), cluster.GCCommand(a),
 		cluster.EventsCommand(a), cluster.AuditCommand(a), cluster.VersionCommand(a), backups.Command(a), backups.SnapshotCommand(a),
 		accounts.LoginCommand(a), accounts.LogoutCommand(a), accounts.OpenCommand(a),
 		accounts.UserCommand(a), accounts.TokenCommand(a), accounts.WorkspaceCommand(a),
 	)
-	if a.Load != nil {
-		commands = append(commands, talk.ChatCommand(a))
-	}
 	for _, c := range commands {
 		a.MeshFlags(c.PersistentFlags())
 		c.PersistentFlags().BoolVar(&a.JSON, "json", false, "print the API's response as JSON; streams print one object per line")

@@ -14,7 +14,7 @@ func TestTheLoginOfAMeshThatStopsMakesWay(t *testing.T) {
 	second := app.Context{Server: "http://127.0.0.1:2", Token: "b", Dev: t.TempDir()}
 	check := func(when string, want app.Context) {
 		t.Helper()
-		if got, err := app.LoadContext(path); err != nil || got != want {
+		if got, err := app.LoadLogins(path); err != nil || got.Context != want {
 			t.Errorf("%s: %+v, %v", when, got, err)
 		}
 	}

@@ -154,7 +154,8 @@ func (l cmdline) root(out, errOut io.Writer) *cobra.Command {
 			}
 			return l.screen
 		},
-		Import: fakeImport, Preview: fakePreview, Names: fakeNames, Load: fakeLoad,
+		Import: fakeImport, Preview: fakePreview, Names: fakeNames, Load: fakeLoad, NewClusterSecret: func() string { return "secret" },
+		Recover: func(context.Context, string, bool) (app.Recovery, error) { return app.Recovery{}, nil },
 	}
 	if l.mesh != nil {
 		o.HTTP = &http.Client{Transport: l.mesh}

@@ -89,6 +89,7 @@ func TestAnInvalidSnapshotFileIsAUsageError(t *testing.T) {
 
 // With --json every error is a JSON document, including usage errors.
 func TestEveryErrorIsJSONWithJSON(t *testing.T) {
+	t.Parallel()
 	l := cmdline{t: t, mesh: demoMesh()}
 	everyCommand(l.root(nil, nil), func(c *cobra.Command) {
 		verb := strings.Fields(c.CommandPath())[1:]

@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/tunemesh/tunemesh/api"
@@ -72,6 +73,9 @@ func (m *fakeMesh) RoundTrip(r *http.Request) (*http.Response, error) {
 	var response any = notFound
 	mux := http.NewServeMux()
 	for pattern, v := range all {
+		if fixed, _, _ := strings.Cut(pattern[strings.Index(pattern, "/"):], "{"); !strings.HasPrefix(r.URL.Path, fixed) {
+			continue // registering all patterns for each request would take most of the time of the tests
+		}
 		mux.HandleFunc(pattern, func(_ http.ResponseWriter, r *http.Request) {
 			if response = v; reflect.TypeOf(v) == reflect.TypeFor[handler]() {
 				response = v.(handler)(r)

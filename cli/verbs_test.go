@@ -85,6 +85,7 @@ var codes = map[string]int{
 }
 
 func TestOutputOfEveryVerb(t *testing.T) {
+	t.Parallel()
 	for name, args := range lines {
 		t.Run(name, func(t *testing.T) {
 			m := demoMesh()
@@ -104,6 +105,7 @@ func TestOutputOfEveryVerb(t *testing.T) {
 }
 
 func TestColouredOutputHasTheSameText(t *testing.T) {
+	t.Parallel()
 	for name, args := range lines {
 		if strings.HasPrefix(name, "job-watch") {
 			continue // another view
@@ -119,6 +121,7 @@ func TestColouredOutputHasTheSameText(t *testing.T) {
 
 // Scripts once got paths with an ellipsis in the middle.
 func TestTablesAreWholeOutsideATerminal(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"dataset-list", "job-list", "node-list", "artifact-list", "model-list", "model-show"} {
 		r := cmdline{t: t, mesh: demoMesh(), screen: app.Screen{Width: 40, Height: 24}}.run(lines[name]...)
 		if strings.Contains(r.out, "…") {
@@ -128,6 +131,7 @@ func TestTablesAreWholeOutsideATerminal(t *testing.T) {
 }
 
 func TestTablesFitNarrowTerminals(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"dataset-list", "job-list", "model-list"} {
 		r := cmdline{t: t, mesh: demoMesh(), screen: app.Screen{Terminal: true, Width: 80, Height: 24}}.run(lines[name]...)
 		narrow(t, name, r.out, 80)
@@ -147,6 +151,7 @@ func stripANSI(s string) string {
 }
 
 func TestJSONOfEveryVerbDecodes(t *testing.T) {
+	t.Parallel()
 	shape := map[string]string{
 		"dataset-list": "[", "job-list": "[", "node-list": "[", "artifact-list": "[", "model-list": "[", "job-dead-letters": "[", "checkpoint-list": "[",
 		"job-delete": "{", "dataset-delete": "{", "model-delete": "{", "checkpoint-delete": "{", "gc": "{", "audit-list": "[", "audit-verify": "{", "gc-dry-run": "{",
@@ -178,6 +183,7 @@ func TestJSONOfEveryVerbDecodes(t *testing.T) {
 }
 
 func TestEmptyListsAreJSONArraysAndSentences(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"dataset-list", "job-list", "node-list", "artifact-list", "model-list", "job-dead-letters"} {
 		if r := (cmdline{t: t, mesh: &fakeMesh{}}).run(append(lines[name], "--json")...); r.out != "[]\n" {
 			t.Errorf("%s --json of nothing is %q", name, r.out)
@@ -189,6 +195,7 @@ func TestEmptyListsAreJSONArraysAndSentences(t *testing.T) {
 }
 
 func TestErrorsAreJSONWithJSON(t *testing.T) {
+	t.Parallel()
 	r := cmdline{t: t, mesh: demoMesh()}.run("job", "show", "nope", "--json")
 	var p struct {
 		Title  string
@@ -208,6 +215,7 @@ func everyCommand(c *cobra.Command, visit func(*cobra.Command)) {
 }
 
 func TestEveryVerbHasHelpWithAnExample(t *testing.T) {
+	t.Parallel()
 	n := 0
 	everyCommand(cmdline{t: t, mesh: demoMesh()}.root(nil, nil), func(c *cobra.Command) {
 		n++
@@ -234,6 +242,7 @@ func TestEveryVerbHasHelpWithAnExample(t *testing.T) {
 }
 
 func TestHostileTextCannotSteerTheTerminal(t *testing.T) {
+	t.Parallel()
 	m := demoMesh()
 	evil := "x\x1b[2J\x1b]0;owned\x07\u202e\r\ny"
 	m.datasets[0].Name, m.jobs[1].Name, m.jobs[0].Name, m.nodes[0].Name, m.models[0].Architecture = evil, evil, evil, evil, evil

@@ -45,11 +45,6 @@ func (c *Client) ResumeJob(ctx context.Context, id string) (api.JobDetail, error
 	return fetch[api.JobDetail](ctx, c, call{method: http.MethodPost, path: "/api/v1/jobs/" + esc(id) + "/resume", once: true})
 }
 
-// Stages lists a job's stages in topological order.
-func (c *Client) Stages(ctx context.Context, jobID string) ([]api.Stage, error) {
-	return list[api.Stage](ctx, c, "/api/v1/jobs/"+esc(jobID)+"/stages", nil)
-}
-
 // Attempts lists a job's attempts, oldest first.
 func (c *Client) Attempts(ctx context.Context, jobID string) ([]api.Attempt, error) {
 	return list[api.Attempt](ctx, c, "/api/v1/jobs/"+esc(jobID)+"/attempts", nil)

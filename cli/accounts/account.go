@@ -3,8 +3,10 @@ package accounts
 import (
 	"cmp"
 	"encoding/hex"
+	"encoding/json"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -142,4 +144,46 @@ func logOut(c *app.Call) error {
 			fmt.Fprintln(c.Err, "The access token itself is still valid.")
 		}
 	})
+}
+
+// deviceMarks has api.Login.Device for each server. They have their own file, because they are needed
+// when there is no login any more.
+type deviceMarks map[string]string
+
+func marksPath(contextPath string) string {
+	return filepath.Join(filepath.Dir(contextPath), "devices.json")
+}
+
+// loadMarks returns no marks if the file is missing or damaged: a login works without them.
+func loadMarks(contextPath string) deviceMarks {
+	var marks deviceMarks
+	data, err := os.ReadFile(marksPath(contextPath))
+	if err != nil || json.Unmarshal(data, &marks) != nil || marks == nil {
+		return deviceMarks{}
+	}
+	return marks
+}
+
+// of returns the mark that one of the servers of a cluster has issued, or "".
+func (m deviceMarks) of(servers []string) string {
+	for _, server := range servers {
+		if m[server] != "" {
+			return m[server]
+		}
+	}
+	return ""
+}
+
+func saveMark(contextPath string, servers []string, mark string) error {
+	if mark == "" {
+		return nil
+	}
+	marks := loadMarks(contextPath)
+	for _, server := range servers {
+		marks[server] = mark
+	}
+	if err := app.WritePrivate(marksPath(contextPath), marks); err != nil {
+		return fmt.Errorf("save that this machine has logged in: %w", err)
+	}
+	return nil
 }

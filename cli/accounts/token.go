@@ -41,13 +41,7 @@ stores only hashes of tokens.`,
 		Example: `  tunemesh token create --role node --ttl 24h --uses 1
   tunemesh token list`,
 	}
-	group.AddCommand(tokenCreate(a), tokenList(a), tokenRevoke(a))
-	if a.NewClusterSecret != nil {
-		group.AddCommand(tokenNewCluster(a))
-	}
-	if a.InitialToken != nil {
-		group.AddCommand(tokenInitial(a))
-	}
+	group.AddCommand(tokenCreate(a), tokenList(a), tokenRevoke(a), tokenNewCluster(a), tokenInitial(a))
 	return group
 }
 
@@ -243,8 +237,9 @@ func tokenInitial(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "initial CLUSTER_SECRET_FILE",
 		Short: "Print the first admin or node token of a cluster",
-		Long: `Print the token that the first servers of a cluster write to admin.token or node.token. It is derived
-from the cluster secret, so this command needs no server, and agents can be prepared before any runs.
+		Long: `Print the token that the first servers of a cluster write to admin.token or node.token. It is
+derived from the cluster secret, so this command needs no server, and nodes can be prepared before
+any server runs.
 With --json: {"token"}.`,
 		Example: `  tunemesh token initial cluster.secret | tunemesh login https://10.0.0.5:7700
   tunemesh token initial --role node cluster.secret > node.token`,

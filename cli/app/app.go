@@ -17,8 +17,8 @@ import (
 	"github.com/tunemesh/tunemesh/cli/format"
 )
 
-// Options configures the client commands. The zero value is right for the real
-// program; tests replace parts of it.
+// Options configures the commands. Tests replace HTTP, Now, Getenv and ScreenOf. The other functions need the trainer
+// or the control plane, so the program supplies them; a command that is run must have its function.
 type Options struct {
 	// Version is the version of this program.
 	Version api.Version
@@ -30,23 +30,21 @@ type Options struct {
 	Getenv func(string) string
 	// Screen describes an output; nil asks the operating system.
 	ScreenOf func(io.Writer) Screen
-	// NewClusterSecret generates a cluster secret for `token new-cluster`; nil omits
-	// the command.
+	// NewClusterSecret generates a cluster secret for `token new-cluster`.
 	NewClusterSecret func() string
-	// InitialToken derives the first token with a role from a cluster secret for `token initial`; nil
-	// omits the command.
+	// InitialToken derives the first token with a role from a cluster secret for `token initial`.
 	InitialToken func(clusterSecret string, role api.Role) (string, error)
-	// Recover implements `cluster recover`; nil omits the command.
+	// Recover implements `cluster recover`.
 	Recover Recoverer
-	// ThrowAway implements `backup drill`; nil omits the command.
+	// ThrowAway implements `backup drill`.
 	ThrowAway func(ctx context.Context) (ThrowAway, error)
-	// Import prepares models for `model import`; nil omits the command.
+	// Import prepares models for `model import`.
 	Import Importer
-	// Preview implements `dataset preview`; nil omits the command.
+	// Preview implements `dataset preview`. Without it, data are not checked before they are sent.
 	Preview Previewer
-	// Names finds names for `dataset redact`; nil omits the command.
+	// Names finds names for `dataset redact`.
 	Names NameFinder
-	// Load loads models for `chat`; nil omits the command.
+	// Load loads models for `chat`.
 	Load Loader
 }
 

@@ -3,8 +3,8 @@ package app
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -51,20 +51,13 @@ func replaceToken(path, refresh, token string) error {
 	if err != nil {
 		return err
 	}
-	found := false
-	replace := func(c *Context) {
-		if c.Refresh == refresh {
-			c.Token, found = token, true
-		}
-	}
-	replace(&saved.Context)
-	for i := range saved.Others {
-		replace(&saved.Others[i])
-	}
-	if !found {
+	all := saved.All()
+	i := slices.IndexFunc(all, func(c Context) bool { return c.Refresh == refresh })
+	if i < 0 {
 		return nil
 	}
-	return SaveLogins(path, saved)
+	all[i].Token = token
+	return SaveLogins(path, Logins{all[0], all[1:]})
 }
 
 // MeshFlags adds the flags that say which mesh to talk to.
@@ -113,13 +106,8 @@ func (a *App) Home() string { return cmp.Or(a.Workspace, a.Getenv("TUNEMESH_WORK
 // Target returns the mesh to talk to. Flags take precedence over the environment,
 // and the environment over the context file.
 func (a *App) Target() (Context, error) {
-	t := Context{Server: strings.Join(a.Servers, ","), Token: a.Token}
-	if t.Server == "" {
-		t.Server = a.Getenv("TUNEMESH_SERVER")
-	}
-	if t.Token == "" {
-		t.Token = a.Getenv("TUNEMESH_TOKEN")
-	}
+	t := Context{Server: cmp.Or(strings.Join(a.Servers, ","), a.Getenv("TUNEMESH_SERVER"))}
+	t.Token = cmp.Or(a.Token, a.Getenv("TUNEMESH_TOKEN"))
 	if t.Server == "" || t.Token == "" {
 		path, err := ContextPath(a.Getenv)
 		if err != nil {
@@ -129,9 +117,7 @@ func (a *App) Target() (Context, error) {
 		if err != nil {
 			return t, err
 		}
-		if t.Server == "" {
-			t.Server = saved.Server
-		}
+		t.Server = cmp.Or(t.Server, saved.Server)
 		if t.Token == "" {
 			login := saved.loginFor(t.Servers())
 			t.Token, t.Refresh = login.Token, login.Refresh
@@ -141,19 +127,11 @@ func (a *App) Target() (Context, error) {
 		return t, &Error{Code: ExitUnreachable, Title: "no server configured", Hint: "start one on this machine with `tunemesh dev`, or set a server with --server, TUNEMESH_SERVER or `tunemesh login`"}
 	}
 	for _, s := range t.Servers() {
-		if err := checkServer(s); err != nil {
-			return t, err
+		if u, err := url.Parse(s); err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
+			return t, Invalid("write it as http://HOST:PORT or https://HOST:PORT", "invalid server address %q", Clip(s))
 		}
 	}
 	return t, nil
-}
-
-func checkServer(s string) error {
-	u, err := url.Parse(s)
-	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
-		return &Error{Code: ExitUsage, Title: fmt.Sprintf("invalid server address %q", Clip(s)), Hint: "write it as http://HOST:PORT or https://HOST:PORT"}
-	}
-	return nil
 }
 
 // WorkspaceFlag adds the flag that chooses a workspace.

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -25,6 +26,7 @@ type Context struct {
 	Dev string `json:"dev,omitempty"`
 }
 
+// Servers returns the base URLs.
 func (c Context) Servers() []string {
 	var out []string
 	for s := range strings.SplitSeq(c.Server, ",") {
@@ -114,27 +116,24 @@ func LeaveContext(path, dev string) error {
 	return SaveLogins(path, Logins{saved.Others[0], append(saved.Others[1:], saved.Context)})
 }
 
-// SaveLogins writes the context file atomically and makes it readable by this user only.
+// SaveLogins writes the context file.
 func SaveLogins(path string, l Logins) error {
-	data, err := json.MarshalIndent(l, "", "  ")
-	if err != nil {
-		return fmt.Errorf("save context: %w", err)
-	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return fmt.Errorf("save context: %w", err)
-	}
-	if err := atomicfile.WriteFile(path, append(data, '\n'), 0o600); err != nil {
+	if err := WritePrivate(path, l); err != nil {
 		return fmt.Errorf("save context: %w", err)
 	}
 	return nil
 }
 
-// LoadContext returns the login that commands use by default. Without a file it is empty.
-func LoadContext(path string) (Context, error) {
-	l, err := LoadLogins(path)
-	return l.Context, err
+// WritePrivate writes v as JSON to a file that only this user can read, atomically.
+func WritePrivate(path string, v any) error {
+	data, err := json.MarshalIndent(v, "", "  ")
+	if err = cmp.Or(err, os.MkdirAll(filepath.Dir(path), 0o700)); err != nil {
+		return err
+	}
+	return atomicfile.WriteFile(path, append(data, '\n'), 0o600)
 }
 
+// LoadLogins reads the context file. It is not an error if there is none.
 func LoadLogins(path string) (Logins, error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -118,13 +118,7 @@ func Explain(err error) *Error {
 	if errors.Is(err, context.Canceled) {
 		return &Error{Code: ExitInterrupted, Title: "interrupted"}
 	}
-	if f := explainLocal(err); f != nil {
-		return f
-	}
-	if f := explainNetwork(err); f != nil {
-		return f
-	}
-	return &Error{Code: ExitInternal, Title: err.Error()}
+	return cmp.Or(explainLocal(err), explainNetwork(err), &Error{Code: ExitInternal, Title: err.Error()})
 }
 
 func explainProblem(p *api.Problem) *Error {
@@ -151,9 +145,7 @@ func explainProblem(p *api.Problem) *Error {
 	case p.Status >= 500:
 		f.Code, hint = ExitInternal, "see the server's log for details; trying again may help"
 	}
-	if f.Hint == "" {
-		f.Hint = hint
-	}
+	f.Hint = cmp.Or(f.Hint, hint)
 	return f
 }
 
@@ -173,13 +165,13 @@ func explainNetwork(err error) *Error {
 	if !byURL && !byOp && !byName && !errors.As(err, &call) {
 		return nil
 	}
-	if byURL {
-		if u, e := url.Parse(ue.URL); e == nil {
-			where = " at " + u.Scheme + "://" + u.Host
-		}
-	}
 	const start = "start a mesh on this machine with `tunemesh dev`, or set a server with --server or TUNEMESH_SERVER"
 	f := &Error{Code: ExitUnreachable, Cause: err, Hint: start}
+	if byURL {
+		if u, e := url.Parse(ue.URL); e == nil {
+			where, f.Hint = " at "+u.Scheme+"://"+u.Host, cmp.Or(client.BypassHint(u), start)
+		}
+	}
 	var unknownCA x509.UnknownAuthorityError
 	var wrongHost x509.HostnameError
 	var ne net.Error
@@ -201,18 +193,13 @@ func explainNetwork(err error) *Error {
 	default:
 		return nil
 	}
-	if byURL && f.Hint == start {
-		if u, e := url.Parse(ue.URL); e == nil {
-			f.Hint = cmp.Or(client.BypassHint(u), start)
-		}
-	}
 	return f
 }
 
 // IsUnreachable reports whether err means that no server received the request.
 func IsUnreachable(err error) bool {
-	var p *api.Problem
-	return !errors.As(err, &p) && !errors.Is(err, context.Canceled) && explainLocal(err) == nil && explainNetwork(err) != nil
+	_, responded := errors.AsType[*api.Problem](err)
+	return !responded && !errors.Is(err, context.Canceled) && explainLocal(err) == nil && explainNetwork(err) != nil
 }
 
 // Clip shortens user input for a message.

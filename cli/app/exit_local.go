@@ -1,12 +1,16 @@
 package app
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net"
 	"os"
+	"strings"
 	"syscall"
+
+	"github.com/tunemesh/tunemesh/api/contract"
 )
 
 // explainLocal describes an error of this machine: a full disk, a file, a listen
@@ -34,7 +38,7 @@ func IsDiskFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// DiskFull returns an error about a full disk, for commands outside this package.
+// DiskFull returns an error about a full disk.
 func DiskFull(hint, format string, args ...any) error {
 	return &Error{Code: ExitInternal, Title: fmt.Sprintf(format, args...), Hint: hint}
 }
@@ -80,7 +84,7 @@ func errorPath(err error) string {
 	return ""
 }
 
-// Listen listens on a TCP address, for commands outside this package. Errors name the
+// Listen listens on a TCP address. Errors name the
 // flag that the address came from.
 func Listen(flag, address string) (net.Listener, error) {
 	l, err := net.Listen("tcp", address)
@@ -88,12 +92,39 @@ func Listen(flag, address string) (net.Listener, error) {
 		return l, nil
 	}
 	f := explainListen(err)
-	switch {
-	case errors.Is(err, syscall.EADDRINUSE):
+	f.Title = "cannot listen on " + Clip(address) + ": " + Reason(err)
+	if errors.Is(err, syscall.EADDRINUSE) {
 		f.Title = "another program already listens on " + Clip(address)
-	default:
-		f.Title = "cannot listen on " + Clip(address) + ": " + Reason(err)
 	}
 	f.Title += " (" + flag + ")"
 	return nil, f
+}
+
+// InvalidInput converts an error of the trainer to a usage error about the user's file, model or config.
+// It returns other errors, and nil, unchanged.
+func InvalidInput(err error) error {
+	const settings = "see docs/config.md for all settings and their values"
+	if field, ok := errors.AsType[contract.FieldError](err); ok {
+		return Invalid(settings, "config %s %s", field.Field, field.Message)
+	}
+	var e *contract.Error
+	if !errors.As(err, &e) {
+		return err
+	}
+	place := e.File
+	if e.Row > 0 {
+		place += fmt.Sprintf(", row %d", e.Row)
+	}
+	if e.Column != "" {
+		place += fmt.Sprintf(", column %q", e.Column)
+	}
+	switch {
+	case place != "":
+		return Invalid(e.Hint, "%s: %s", strings.TrimPrefix(place, ", "), e.Message)
+	case e.Code == "INVALID_CONFIG" && e.Field != "": // the message continues after the field's name
+		return Invalid(cmp.Or(e.Hint, settings), "config %s %s", e.Field, e.Message)
+	case e.Class == contract.ClassConfig && e.Field != "":
+		return Invalid(cmp.Or(e.Hint, settings), "%s (config %s)", e.Message, e.Field)
+	}
+	return Invalid(e.Hint, "%s", e.Message)
 }

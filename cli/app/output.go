@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"reflect"
 	"slices"
 	"strings"
 	"time"
+
+	"golang.org/x/term"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/cli/format"
@@ -158,4 +161,42 @@ func ShortDuration(d time.Duration) string {
 		s = strings.TrimSuffix(s, "0m")
 	}
 	return s
+}
+
+// Screen describes an output.
+type Screen struct {
+	// Terminal reports whether lines can be redrawn in place.
+	Terminal bool
+	// Width and Height are in terminal cells. Texts are wrapped to Width. In a terminal, tables
+	// are cut to it.
+	Width, Height int
+	Style         format.Style
+}
+
+// ScreenOf asks the operating system about w. The width is at most 100 columns, since
+// longer lines are hard to read.
+func ScreenOf(w io.Writer, getenv func(string) string) Screen {
+	s := Screen{Width: table.DefaultWidth, Height: 40}
+	f, ok := w.(*os.File)
+	if !ok || !term.IsTerminal(int(f.Fd())) || getenv("TERM") == "dumb" {
+		return s
+	}
+	s.Terminal = true
+	s.Style.On = getenv("NO_COLOR") == ""
+	if width, height, err := term.GetSize(int(f.Fd())); err == nil && width > 0 && height > 0 {
+		s.Width, s.Height = min(width, table.DefaultWidth), height
+	}
+	return s
+}
+
+// ClearRight is the ANSI sequence that erases the rest of a line.
+const ClearRight = "\x1b[K"
+
+// TableWidth returns the width for tables. Outside a terminal they are never cut, since programs
+// may read them.
+func (s Screen) TableWidth() int {
+	if s.Terminal {
+		return s.Width
+	}
+	return table.Unlimited
 }

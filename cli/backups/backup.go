@@ -31,10 +31,7 @@ secret.`,
   tunemesh backup drill --key-file tunemesh-backup.key
   tunemesh backup restore --key-file tunemesh-backup.key`,
 	}
-	group.AddCommand(backupSchedule(a), backupNow(a), backupList(a), backupRestore(a))
-	if a.ThrowAway != nil {
-		group.AddCommand(backupDrill(a))
-	}
+	group.AddCommand(backupSchedule(a), backupNow(a), backupList(a), backupRestore(a), backupDrill(a))
 	return group
 }
 

@@ -31,9 +31,7 @@ as a follower and can vote once it has caught up.`,
   tunemesh cluster transfer-leader s2`,
 	}
 	group.AddCommand(clusterPeers(a), clusterGossip(a), clusterRemove(a), clusterTransfer(a), clusterLeave(a), clusterSettings(a), clusterOpenID(a), clusterRotateGossipKey(a))
-	if a.Recover != nil {
-		group.AddCommand(clusterRecover(a))
-	}
+	group.AddCommand(clusterRecover(a))
 	return group
 }
 

@@ -35,8 +35,7 @@ run while another server of the cluster responds.
 Without --yes the command only shows what it finds. With --yes it first makes a copy of the Raft
 folder. Afterwards start the server as before, then add new servers.
 With --json: the findings.`,
-		Example: `  sudo systemctl stop tunemesh-controlplane
-  tunemesh cluster recover --data-dir /var/lib/tunemesh/controlplane
+		Example: `  sudo systemctl stop tunemesh-controlplane && tunemesh cluster recover
   tunemesh cluster recover --data-dir /var/lib/tunemesh/controlplane --yes`,
 		RunE: a.Offline(func(c *app.Call) error {
 			r, err := a.Recover(c.Ctx, dir, yes)

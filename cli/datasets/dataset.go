@@ -21,17 +21,12 @@ func Command(a *app.App) *cobra.Command {
 		Use: "dataset", Aliases: []string{"datasets"},
 		Short: "Upload, inspect and delete datasets",
 		Long:  "A dataset is an uploaded file: CSV, TSV, JSON, JSONL, Parquet or plain text, also compressed with\ngzip or zstd. It never changes. Uploading the same file again returns the same dataset.",
-		Example: `  tunemesh dataset upload tickets.csv
+		Example: `  tunemesh dataset preview tickets.csv
+  tunemesh dataset upload tickets.csv
   tunemesh dataset list`,
 	}
 	group.AddCommand(datasetUpload(a), datasetList(a), datasetShow(a), datasetCheck(a), datasetEdit(a), datasetDelete(a))
-	if a.Preview != nil {
-		group.Example = "  tunemesh dataset preview tickets.csv\n" + group.Example
-		group.AddCommand(datasetPreview(a), datasetClean(a))
-	}
-	if a.Names != nil {
-		group.AddCommand(datasetRedact(a))
-	}
+	group.AddCommand(datasetPreview(a), datasetClean(a), datasetRedact(a))
 	return group
 }
 

@@ -16,18 +16,15 @@ import (
 func Command(a *app.App) *cobra.Command {
 	group := &cobra.Command{
 		Use: "model", Aliases: []string{"models"},
-		Short: "List, show, download and delete base models",
+		Short: "Import, list, show, download and delete base models",
 		Long:  "A base model is what jobs fine-tune: weights, a tokenizer and a chat template.",
 		Example: `  tunemesh model list
   tunemesh model show tunemesh-mini
-  tunemesh model get tunemesh-mini`,
+  tunemesh model get tunemesh-mini
+  tunemesh model pull hf:HuggingFaceTB/SmolLM2-135M-Instruct
+  tunemesh model import ./SmolLM2-135M-Instruct --name smollm2`,
 	}
-	group.AddCommand(modelList(a), modelShow(a), modelGet(a), modelEdit(a), modelDelete(a))
-	if a.Import != nil {
-		group.Short = "Import, list, show, download and delete base models"
-		group.Example += "\n  tunemesh model pull hf:HuggingFaceTB/SmolLM2-135M-Instruct\n  tunemesh model import ./SmolLM2-135M-Instruct --name smollm2"
-		group.AddCommand(modelPull(a), modelImport(a))
-	}
+	group.AddCommand(modelList(a), modelShow(a), modelGet(a), modelEdit(a), modelDelete(a), modelPull(a), modelImport(a))
 	return group
 }
 

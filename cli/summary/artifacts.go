@@ -45,7 +45,7 @@ func (p *printer) artifacts(job api.JobDetail, list []api.StageArtifact) {
 		if f.files == 1 {
 			place += f.what
 		}
-		t.Row(f.stage, human.Count(int64(f.files)), human.Bytes(f.size), place)
+		t.Row(f.stage, human.Count(f.files), human.Bytes(f.size), place)
 	}
 	p.table(&t)
 	if p.o.Ending {

@@ -26,20 +26,9 @@ type Options struct {
 	Ending bool
 }
 
-// Print writes the summary of a job to w, 100 columns wide and without color. If
-// artifacts is nil, it lists the artifacts that the stages reported.
-func Print(w io.Writer, job api.JobDetail, artifacts []api.StageArtifact) error {
-	return Write(w, job, artifacts, Options{})
-}
-
-// Write is like Print with options.
+// Write writes the summary of a job to w. If artifacts is nil, it lists those that the stages reported.
 func Write(w io.Writer, job api.JobDetail, artifacts []api.StageArtifact, o Options) error {
-	if o.Width <= 0 {
-		o.Width = table.DefaultWidth
-	}
-	if o.TableWidth <= 0 {
-		o.TableWidth = table.Unlimited
-	}
+	o.Width, o.TableWidth = cmp.Or(o.Width, table.DefaultWidth), cmp.Or(o.TableWidth, table.Unlimited)
 	p := &printer{w: w, o: o}
 	p.headline(job)
 	p.verdict(job)
@@ -69,13 +58,8 @@ func (p *printer) title(text string) { p.line("\n%s", p.o.Style.Bold(text)) }
 
 // table prints a table indented by two spaces.
 func (p *printer) table(t *table.Table) {
-	if p.err != nil {
-		return
-	}
 	var b strings.Builder
-	if p.err = t.Write(&b, p.o.TableWidth-2, p.o.Style); p.err != nil {
-		return
-	}
+	_ = t.Write(&b, p.o.TableWidth-2, p.o.Style) // a Builder cannot fail
 	for line := range strings.Lines(b.String()) {
 		p.line("  %s", strings.TrimRight(line, "\n"))
 	}
@@ -115,7 +99,7 @@ func (p *printer) data(job api.JobDetail) {
 	p.line("%s", format.Indent("Data: ", text, p.o.Width))
 }
 
-// training prints how the training went. Of a custom stage it prints all numbers.
+// training prints how the training run went. For a custom stage it prints all numbers.
 func (p *printer) training(job api.JobDetail) {
 	t, ok := results.TrainingOf(job.Stages)
 	if !ok || len(t) == 0 {
@@ -216,15 +200,11 @@ func (p *printer) times(job api.JobDetail) {
 	if len(job.Stages) == 0 {
 		return
 	}
-	longest := time.Duration(1)
+	longest, width := time.Duration(1), 0
 	for _, s := range job.Stages {
-		longest = max(longest, took(s))
+		longest, width = max(longest, took(s)), max(width, format.Width(s.Name))
 	}
 	p.title("Time")
-	width := 0
-	for _, s := range job.Stages {
-		width = max(width, format.Width(s.Name))
-	}
 	for _, s := range job.Stages {
 		text := human.Duration(took(s))
 		if s.StartedAt == nil || s.FinishedAt == nil {

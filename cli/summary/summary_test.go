@@ -31,7 +31,7 @@ func job(outputs map[string]string) api.JobDetail {
 func text(t *testing.T, j api.JobDetail) string {
 	t.Helper()
 	var b strings.Builder
-	if err := summary.Print(&b, j, nil); err != nil {
+	if err := summary.Write(&b, j, nil, summary.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	return b.String()
@@ -152,7 +152,7 @@ type full struct{}
 func (full) Write([]byte) (int, error) { return 0, errors.New("disk full") }
 
 func TestAWriteErrorIsReturned(t *testing.T) {
-	if err := summary.Print(full{}, job(nil), nil); err == nil {
+	if err := summary.Write(full{}, job(nil), nil, summary.Options{}); err == nil {
 		t.Error("no error")
 	}
 }
@@ -162,7 +162,7 @@ func FuzzPrint(f *testing.F) {
 	f.Add(`{"preprocessing":{"rows":1,"dropped":{"a":-1}}}`)
 	f.Fuzz(func(t *testing.T, output string) {
 		var b strings.Builder
-		if err := summary.Print(&b, job(map[string]string{"judge": output}), nil); err != nil {
+		if err := summary.Write(&b, job(map[string]string{"judge": output}), nil, summary.Options{}); err != nil {
 			t.Fatal(err)
 		}
 		if strings.Contains(b.String(), "\x1b") {

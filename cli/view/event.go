@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -41,12 +42,8 @@ func logPrefix(e api.Event, style format.Style, where *time.Location) string {
 	case e.Level == api.LevelWarn:
 		level = style.Warn(level)
 	}
-	stage := e.Stage
-	if stage == "" {
-		stage = "job"
-	}
-	stage = format.Clean(stage)
-	return fmt.Sprintf("%s  %s  %s  ", style.Faint(clock(e.Timestamp, where)), level, format.Fit(stage, max(format.Width(stage), 13)))
+	stage := format.Clean(cmp.Or(e.Stage, "job"))
+	return fmt.Sprintf("%s  %s  %s  ", style.Faint(e.Timestamp.In(where).Format(time.TimeOnly)), level, format.Fit(stage, max(format.Width(stage), 13)))
 }
 
 // label returns an event's level or, if that says less, its type.
@@ -57,37 +54,26 @@ func label(e api.Event) string {
 	return string(e.Type)
 }
 
-func clock(t time.Time, where *time.Location) string { return t.In(where).Format("15:04:05") }
-
 // text returns an event's text without time, level and stage. fields selects whether
 // the event's fields are included.
 func text(e api.Event, fields bool) string {
 	var parts []string
-	add := func(format string, args ...any) { parts = append(parts, fmt.Sprintf(format, args...)) }
 	switch {
 	case e.Type == api.EventState && e.To != "":
 		parts = append(parts, stateText(e))
 	case e.Type == api.EventMetric:
-		parts = append(parts, Measured(e))
-		if e.Message != "" {
-			parts = append(parts, e.Message)
-		}
+		parts = append(parts, Measured(e), e.Message)
 	default:
 		if e.ErrorCode != "" && !strings.Contains(e.Message, e.ErrorCode) {
 			parts = append(parts, e.ErrorCode+":")
 		}
-		if e.Message != "" {
-			parts = append(parts, e.Message)
-		}
-		if m := Measured(e); m != "" {
-			parts = append(parts, m)
-		}
+		parts = append(parts, e.Message, Measured(e))
 	}
 	if e.Checkpoint != "" && !strings.Contains(e.Message, e.Checkpoint) {
-		add("checkpoint %s", e.Checkpoint)
+		parts = append(parts, "checkpoint "+e.Checkpoint)
 	}
-	if f := fieldText(e); fields && f != "" {
-		parts = append(parts, f)
+	if fields {
+		parts = append(parts, fieldText(e))
 	}
 	return strings.TrimSpace(strings.Join(slices.DeleteFunc(parts, func(p string) bool { return p == "" }), " "))
 }

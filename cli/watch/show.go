@@ -3,7 +3,9 @@ package watch
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
@@ -119,3 +121,33 @@ func (s jsonShow) leave(*view.State) {}
 func (s jsonShow) end(st *view.State) error {
 	return s.e.Encode(map[string]api.JobDetail{"job": st.Job})
 }
+
+// ANSI sequences (ECMA-48 and the private modes of DEC's VT220).
+const (
+	hideCursor = "\x1b[?25l"
+	showCursor = "\x1b[?25h"
+	cursorUp   = "\x1b[A"
+	clearBelow = "\x1b[J"
+)
+
+// drawing redraws a block of lines in place.
+type drawing struct {
+	w     io.Writer
+	lines int // number of lines drawn last
+}
+
+// draw replaces the previous block. It uses a single write to avoid flicker.
+func (d *drawing) draw(lines []string) error {
+	var b strings.Builder
+	b.WriteString(hideCursor + "\r" + strings.Repeat(cursorUp, d.lines))
+	for _, line := range lines {
+		b.WriteString(line + app.ClearRight + "\n")
+	}
+	b.WriteString(clearBelow)
+	d.lines = len(lines)
+	_, err := io.WriteString(d.w, b.String())
+	return err
+}
+
+// end shows the cursor again, below the block.
+func (d *drawing) end() { _, _ = io.WriteString(d.w, showCursor) }
