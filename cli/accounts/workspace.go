@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"github.com/tunemesh/tunemesh/api"
@@ -119,16 +118,16 @@ func (q *quotaFlags) define(c *cobra.Command) {
 
 // change returns the limits that were given.
 func (q *quotaFlags) change(c *app.Call) (api.QuotaChange, error) {
-	size, err := humanize.ParseBytes(q.storage)
+	size, ok := human.ParseBytes(q.storage)
 	switch {
 	case q.hours < 0:
 		return api.QuotaChange{}, app.Usage(c.Cmd, "invalid --gpu-hours %g: want 0 or more", q.hours)
-	case err != nil || size >= 1<<62 || strings.Contains(q.storage, ","): // 1,5TB would be read as 15TB
+	case !ok:
 		return api.QuotaChange{}, app.Usage(c.Cmd, "invalid --storage %q: want a size such as 500GB or 1.5TB", app.Clip(q.storage))
 	}
 	return api.QuotaChange{
 		RunningJobs: app.Given(c, "running-jobs", q.jobs), GPUHours: app.Given(c, "gpu-hours", q.hours),
-		StorageBytes: app.Given(c, "storage", int64(size)),
+		StorageBytes: app.Given(c, "storage", size),
 	}, nil
 }
 

@@ -38,7 +38,7 @@ func (t *conversation) beginning() []app.ChatMessage {
 	if t.f.system == "" {
 		return nil
 	}
-	return []app.ChatMessage{{"system", t.f.system}}
+	return []app.ChatMessage{{Role: "system", Content: t.f.system}}
 }
 
 // run reads questions until the end of the input.
@@ -93,7 +93,7 @@ func (t *conversation) ask(ctx context.Context, question string) error {
 		if m.SingleQuestions() {
 			t.past[i] = t.beginning()
 		}
-		messages := append(t.past[i], app.ChatMessage{"user", question})
+		messages := append(t.past[i], app.ChatMessage{Role: "user", Content: question})
 		var text strings.Builder
 		w := &answerWriter{out: t.c.Out, scr: t.c.Screen}
 		if t.c.JSON {
@@ -109,7 +109,7 @@ func (t *conversation) ask(ctx context.Context, question string) error {
 		})
 		w.end()
 		if text.Len() > 0 || err == nil {
-			t.past[i] = append(messages, app.ChatMessage{"assistant", text.String()})
+			t.past[i] = append(messages, app.ChatMessage{Role: "assistant", Content: text.String()})
 		}
 		if err != nil {
 			return err

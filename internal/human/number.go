@@ -94,3 +94,9 @@ func Many[N Integer](n N, one, more string) string {
 
 // Short formats a large number with up to three digits: 1.2 M, 135 M, 7 B.
 func Short(n int64) string { return scaled(n, 1000, []string{"", "k", "M", "B", "T", "Q", "E"}) }
+
+// ParseBytes reads a size with a decimal or a binary unit, as Bytes and Memory write them.
+func ParseBytes(text string) (n int64, ok bool) {
+	size, err := humanize.ParseBytes(text)
+	return int64(size), err == nil && size < 1<<62 && !strings.Contains(text, ",") // 1,5 TB would be read as 15 TB
+}
