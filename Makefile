@@ -29,15 +29,14 @@ demo: build ## fine-tune a small model on sample data
 dev: build ## start a mesh of one node that keeps running
 	bin/tunemesh dev
 
-# Packages whose tests run with the race detector. Those of cmd link the embedded object store, which
-# takes minutes to compile for it. Those of trainer compute, which it makes five times slower:
-# `make suite NAME=race` runs them with it.
-raced = $$(go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | grep -v -e /cmd/ -e /trainer/)
+# The suites in test/ and deploy/ start whole meshes or need other programs: `make suite` runs them.
+fast = ./api/... ./cli/... ./cmd/... ./controlplane/... ./examples/... ./internal/... ./nodeagent/... ./scheduler/... ./trainer/... \
+	./ui/... ./test/assistant ./test/invariant ./test/rules
 
+# Many tests wait for timeouts, so more packages run at once than there are cores. `make lint` runs go vet.
 .PHONY: test
-test: ## run the fast tests, most with the race detector
-	go test -race -timeout 15m $(raced)
-	go test -timeout 15m ./cmd/... ./trainer/...
+test: ## run the fast tests
+	go test -vet=off -p $$(($$(getconf _NPROCESSORS_ONLN) + 2)) -timeout 15m $(fast)
 
 .PHONY: suite
 suite: ## run a special suite, such as NAME=chaos; without NAME: list them
