@@ -16,24 +16,6 @@ import (
 	"github.com/tunemesh/tunemesh/controlplane/problem"
 )
 
-// adviceRoutes registers the routes of the assistant.
-func (s *Server) adviceRoutes() {
-	add(s, api.RoleUser, op("POST", "/api/v1/ai/detect-task", tagAdvice, "detect-task", "Find the task that some data are for", may(http.StatusNotFound), func(o *huma.Operation) {
-		o.Description = "Needs a dataset, some rows, or the beginning of a file. A dataset is read as a whole, with the code of a job's stages."
-	}), s.detectTask)
-	add(s, api.RoleUser, op("POST", "/api/v1/ai/suggest-config", tagAdvice, "suggest-config", "Suggest a base model and settings", may(http.StatusNotFound), func(o *huma.Operation) {
-		o.Description = "From the amount and the kind of the data, the machines of the mesh, and earlier jobs on the same data."
-	}), s.suggestConfig)
-	add(s, api.RoleViewer, op("POST", "/api/v1/ai/explain-metrics", tagAdvice, "explain-metrics", "Explain the curves of a training", may(http.StatusNotFound)), s.explainMetrics)
-	add(s, api.RoleViewer, op("POST", "/api/v1/ai/diagnose-errors", tagAdvice, "diagnose-errors", "Find out why a job or a program failed", may(http.StatusNotFound)), s.diagnoseErrors)
-	raw(s, api.RoleViewer, op("GET", "/api/v1/ai/answers/{id}", tagAdvice, "stream-answer", "Stream the wording of an advice by a language model", func(o *huma.Operation) {
-		o.Description = "Ends with a message that has done. Each message is one api.AnswerPiece."
-		o.Parameters = []*huma.Param{{Name: "id", In: "path", Required: true, Schema: &huma.Schema{Type: "string"}, Description: "the answer_id of an advice"}}
-		schema := s.api.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[api.AnswerPiece](), true, "AnswerPiece")
-		o.Responses = map[string]*huma.Response{"200": {Description: "Sentences", Content: map[string]*huma.MediaType{"text/event-stream": {Schema: &huma.Schema{Type: "string"}}, "application/x-ndjson": {Schema: schema}}}}
-	}), s.streamAnswer)
-}
-
 // advisor advises the caller.
 func (s *Server) advisor(ctx context.Context) advice.Advisor {
 	return advice.Advisor{Planner: s.planner(ctx, s.view(ctx)), Data: s.inspector(ctx), Previews: s.Reader.Previews(),
@@ -105,4 +87,11 @@ func (s *Server) streamAnswer(w http.ResponseWriter, r *http.Request) error {
 		_ = send(api.AnswerPiece{Done: true, Refused: !ok, WordedBy: answer.Model})
 	}
 	return nil // the client has the status already
+}
+
+func (s *Server) describeStreamAnswer(o *huma.Operation) {
+	o.Description = "Ends with a message that has done. Each message is one api.AnswerPiece."
+	o.Parameters = []*huma.Param{{Name: "id", In: "path", Required: true, Schema: &huma.Schema{Type: "string"}, Description: "the answer_id of an advice"}}
+	schema := s.api.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[api.AnswerPiece](), true, "AnswerPiece")
+	o.Responses = map[string]*huma.Response{"200": {Description: "Sentences", Content: map[string]*huma.MediaType{"text/event-stream": {Schema: &huma.Schema{Type: "string"}}, "application/x-ndjson": {Schema: schema}}}}
 }

@@ -121,15 +121,6 @@ func objectOf(pattern, path string) string {
 	return ""
 }
 
-func (s *Server) auditRoutes() {
-	if s.Audit == nil {
-		return
-	}
-	add(s, api.RoleAdmin, op("GET", "/api/v1/audit", tagServer, "list-audit-log", "List who did what, newest first", auditOrder.sorts, func(o *huma.Operation) {
-		o.Description = "Each entry contains the hash of the one before. Read all of them with sort=seq to check that none was changed or removed, as `tunemesh audit verify` does. If few entries match, a page can be empty although there are more: continue while there is a next."
-	}), s.listAudit)
-}
-
 // auditOrder only describes the order. The log is too long to sort.
 var auditOrder = order[api.AuditEntry]{by: map[string]func(api.AuditEntry) string{"seq": nil}}
 

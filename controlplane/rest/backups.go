@@ -28,27 +28,6 @@ type Backups interface {
 	Open(ctx context.Context, name string, unverified bool) (io.ReadCloser, error)
 }
 
-const tagBackups = "Backups"
-
-func (s *Server) backupRoutes() {
-	if s.Backups == nil {
-		return
-	}
-	add(s, api.RoleAdmin, op("GET", api.PathBackups, tagBackups, "list-backups", "List the backups of the control plane's state, newest first", backupOrder.sorts), s.listBackups)
-	add(s, api.RoleAdmin, op("POST", api.PathBackups, tagBackups, "make-backup", "Back up the control plane's state now"), s.makeBackup)
-	add(s, api.RoleAdmin, op("GET", api.PathBackupSchedule, tagBackups, "get-backup-schedule", "Get when and where the state is backed up, and whether that works"), s.backupSchedule)
-	add(s, api.RoleAdmin, op("PATCH", api.PathBackupSchedule, tagBackups, "change-backup-schedule", "Change when and where the state is backed up"), s.changeBackupSchedule)
-	add(s, api.RoleAdmin, op("POST", api.PathStoredFiles, tagBackups, "find-missing-files", "List which of the given files are missing in the object store"), s.findMissing)
-	raw(s, api.RoleAdmin, op("GET", api.PathBackup, tagBackups, "download-backup", "Download an encrypted backup", func(o *huma.Operation) {
-		o.Description = "The file can be decrypted with age and then restored with POST /api/v1/snapshot/restore. A backup that was changed, or that another cluster made, is refused."
-		o.Parameters = []*huma.Param{
-			{Name: "name", In: "path", Required: true, Schema: &huma.Schema{Type: "string"}},
-			{Name: "unverified", In: "query", Description: "true: allow a backup that another cluster made", Schema: &huma.Schema{Type: "string"}},
-		}
-		o.Responses = map[string]*huma.Response{"200": {Description: "The file", Content: map[string]*huma.MediaType{"application/octet-stream": {Schema: &huma.Schema{Type: "string", Format: "binary"}}}}}
-	}), s.downloadBackup)
-}
-
 var backupOrder = order[api.Backup]{id: func(b api.Backup) string { return b.Name }, usual: "-taken_at", by: map[string]func(api.Backup) string{
 	"taken_at": func(b api.Backup) string { return when(b.TakenAt) },
 	"bytes":    func(b api.Backup) string { return number(b.Bytes) },
@@ -124,4 +103,13 @@ func (s *Server) downloadBackup(w http.ResponseWriter, r *http.Request) error {
 		s.Log.Warn("cannot send the whole backup", "error", err) // age recognizes a truncated file
 	}
 	return nil
+}
+
+func describeDownloadBackup(o *huma.Operation) {
+	o.Description = "The file can be decrypted with age and then restored with POST /api/v1/snapshot/restore. A backup that was changed, or that another cluster made, is refused."
+	o.Parameters = []*huma.Param{
+		{Name: "name", In: "path", Required: true, Schema: &huma.Schema{Type: "string"}},
+		{Name: "unverified", In: "query", Description: "true: allow a backup that another cluster made", Schema: &huma.Schema{Type: "string"}},
+	}
+	o.Responses = map[string]*huma.Response{"200": {Description: "The file", Content: map[string]*huma.MediaType{"application/octet-stream": {Schema: &huma.Schema{Type: "string", Format: "binary"}}}}}
 }

@@ -2,10 +2,7 @@ package rest
 
 import (
 	"context"
-	"net/http"
 	"slices"
-
-	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
@@ -53,42 +50,6 @@ type Cluster interface {
 	IsPeer(secret string) bool
 	// Pin returns the SHA-256 of the CA's public key, or nil without TLS.
 	Pin() []byte
-}
-
-const tagCluster = "Cluster"
-
-func (s *Server) clusterRoutes() {
-	add(s, api.RoleViewer, op("GET", "/api/v1/cluster/settings", tagCluster, "get-cluster-settings", "Get the cluster's settings"), s.clusterSettings)
-	add(s, api.RoleAdmin, op("PATCH", "/api/v1/cluster/settings", tagCluster, "change-cluster-settings", "Change the cluster's settings"), s.changeClusterSettings)
-	if s.Cluster == nil {
-		return
-	}
-	add(s, api.RoleViewer, op("GET", api.PathStatus, tagServer, "get-status", "Get the status of the mesh and what needs attention"), s.status)
-	add(s, auth.Peer, op("GET", api.PathServerStatus, tagCluster, "get-server-status", "Get the status of this server, as another server"), s.serverStatus)
-	add(s, api.RoleAdmin, op("GET", "/api/v1/cluster/stores", tagCluster, "get-stores", "Get the object store and the event log, without their keys"), s.stores)
-	add(s, api.RoleAdmin, op("PATCH", "/api/v1/cluster/stores", tagCluster, "change-stores", "Change the object store and the event log", func(o *huma.Operation) {
-		o.Description = "All servers restart to use them. Existing files are not copied."
-	}), s.changeStores)
-	add(s, auth.Peer, op("GET", "/peer/v1/stores/keys", tagCluster, "get-store-keys", "Get the object store and the event log with their keys, as a server that joins"), s.storeKeys)
-	add(s, auth.Peer, op("POST", "/peer/v1/hello", tagCluster, "hello", "Exchange information between servers", lenient), s.hello)
-	add(s, auth.Peer, op("POST", "/peer/v1/bootstrap", tagCluster, "agree-to-bootstrap", "Ask a server to bootstrap a cluster together", lenient), s.agree)
-	add(s, auth.Peer, op("POST", "/peer/v1/join", tagCluster, "join-server", "Join the cluster as a server", lenient), s.joinServer)
-	add(s, auth.Peer, op("POST", "/peer/v1/depart", tagCluster, "depart-server", "Leave the cluster as a server", lenient), s.departServer)
-	s.replicaRoutes()
-	add(s, api.RoleServer, op("POST", "/peer/v1/admit", tagCluster, "admit-server", "Get a certificate for a new server with a join token", lenient), s.admitServer)
-	add(s, api.RoleViewer, op("GET", "/api/v1/cluster/servers", tagCluster, "list-servers", "List the servers of the control plane", serverOrder.sorts), s.listServers)
-	add(s, api.RoleViewer, op("GET", "/api/v1/cluster/gossip", tagCluster, "list-gossip-members", "List the gossip members that this server sees"), s.listGossip)
-	add(s, api.RoleAdmin, op("GET", "/api/v1/cluster/gossip-key", tagCluster, "get-gossip-key", "Get digests of the gossip encryption keys"), s.gossipKey)
-	add(s, api.RoleAdmin, op("POST", "/api/v1/cluster/gossip-key/rotate", tagCluster, "rotate-gossip-key", "Start to replace the gossip encryption key", func(o *huma.Operation) {
-		o.Description = "The replacement takes three steps of a few heartbeats each, so that every member gets the new key in time. Repeating the request meanwhile has no effect."
-	}), s.rotateGossipKey)
-	add(s, api.RoleAdmin, op("DELETE", "/api/v1/cluster/servers/{id}", tagCluster, "remove-server", "Remove a failed server", func(o *huma.Operation) {
-		o.Description = "Refused, unless forced, if the remaining reachable servers would not form a quorum."
-	}), s.removeServer)
-	add(s, api.RoleAdmin, op("POST", "/api/v1/cluster/transfer", tagCluster, "transfer-leadership", "Transfer the leadership to another server", func(o *huma.Operation) {
-		o.Errors = []int{http.StatusNotFound}
-	}), s.transfer)
-	add(s, api.RoleAdmin, op("POST", "/api/v1/cluster/leave", tagCluster, "leave", "Make this server leave the cluster and shut down"), s.leave)
 }
 
 // isLocal reports whether every server handles a path itself, instead of forwarding

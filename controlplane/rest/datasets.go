@@ -25,14 +25,12 @@ import (
 // uploadIdleTime is how long an upload may stall.
 const uploadIdleTime = time.Minute
 
-func uploadOperation() huma.Operation {
-	return op("POST", "/api/v1/datasets", tagDatasets, "upload-dataset", "Upload a dataset", func(o *huma.Operation) {
-		o.Description = "The request body is the file itself. Uploading the same bytes again returns the existing dataset, with status 200 instead of 201."
-		o.Parameters = []*huma.Param{{Name: "name", In: "query", Required: true, Description: "file name with its extension, such as data.csv", Schema: &huma.Schema{Type: "string", MaxLength: new(catalog.MaxFileName)}},
-			{Name: "workspace", In: "query", Description: "workspace that the dataset belongs to; by default the only one that you can change, or default", Schema: &huma.Schema{Type: "string", MaxLength: new(catalog.MaxFileName)}}}
-		o.RequestBody = &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{"application/octet-stream": {Schema: &huma.Schema{Type: "string", Format: "binary"}}}}
-		o.Responses = map[string]*huma.Response{"201": {Description: "Created", Content: map[string]*huma.MediaType{"application/json": {Schema: &huma.Schema{Ref: "#/components/schemas/Dataset"}}}}}
-	})
+func describeUpload(o *huma.Operation) {
+	o.Description = "The request body is the file itself. Uploading the same bytes again returns the existing dataset, with status 200 instead of 201."
+	o.Parameters = []*huma.Param{{Name: "name", In: "query", Required: true, Description: "file name with its extension, such as data.csv", Schema: &huma.Schema{Type: "string", MaxLength: new(catalog.MaxFileName)}},
+		{Name: "workspace", In: "query", Description: "workspace that the dataset belongs to; by default the only one that you can change, or default", Schema: &huma.Schema{Type: "string", MaxLength: new(catalog.MaxFileName)}}}
+	o.RequestBody = &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{"application/octet-stream": {Schema: &huma.Schema{Type: "string", Format: "binary"}}}}
+	o.Responses = map[string]*huma.Response{"201": {Description: "Created", Content: map[string]*huma.MediaType{"application/json": {Schema: &huma.Schema{Ref: "#/components/schemas/Dataset"}}}}}
 }
 
 // uploadDataset streams a file into the object store and records it.

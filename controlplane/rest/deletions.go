@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/danielgtaylor/huma/v2"
-
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/catalog"
@@ -27,21 +25,6 @@ type Garbage interface {
 
 // deletionWait is how long a response waits until the files are gone.
 const deletionWait = 20 * time.Second
-
-func (s *Server) deletionRoutes() {
-	again := func(o *huma.Operation) {
-		o.Description = "Responds when the files are removed from the object store, or with pending set if that takes long. Repeating the request returns the same deletion for a week. Users can delete what they created themselves and the private models of their workspaces; anything else requires the role admin."
-	}
-	add(s, api.RoleUser, op("DELETE", "/api/v1/jobs/{id}", tagJobs, "delete-job", "Delete a job that has ended, with all its files and events", again), s.deleteJob)
-	add(s, api.RoleUser, op("DELETE", "/api/v1/jobs/{id}/checkpoints", tagJobs, "delete-checkpoints", "Delete checkpoints of a job that has ended", again), s.deleteCheckpoints)
-	add(s, api.RoleUser, op("DELETE", "/api/v1/datasets/{id}", tagDatasets, "delete-dataset", "Delete a dataset", again), s.deleteDataset)
-	add(s, api.RoleUser, op("DELETE", "/api/v1/models/{name}", tagModels, "delete-model", "Delete a base model", again), s.deleteModel)
-	if s.Garbage == nil {
-		return
-	}
-	add(s, api.RoleUser, op("GET", "/api/v1/garbage", tagServer, "find-garbage", "List what the mesh no longer needs, the largest first", garbageOrder.sorts), s.findGarbage)
-	add(s, api.RoleAdmin, op("DELETE", "/api/v1/garbage", tagServer, "collect-garbage", "Remove what the mesh no longer needs"), s.collectGarbage)
-}
 
 // DependentsIn says what to do with the jobs that use what is deleted. It is exported for huma, like
 // ReadParams.

@@ -21,29 +21,14 @@ import (
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
-const tagDeployments = "Deployments"
-
-func (s *Server) deploymentRoutes() {
-	add(s, api.RoleUser, op("POST", "/api/v1/deployments", tagDeployments, "create-deployment", "Serve a model", func(o *huma.Operation) {
-		o.Description = "Places a process that loads the model on a node. If the same model is already served, that deployment is returned, with status 200 instead of 201."
-		o.DefaultStatus = http.StatusCreated
-	}), s.createDeployment)
-	add(s, api.RoleViewer, op("GET", "/api/v1/deployments", tagDeployments, "list-deployments", "List deployments, newest first", deploymentOrder.sorts), s.listDeployments)
-	add(s, api.RoleViewer, op("GET", "/api/v1/deployments/{id}", tagDeployments, "get-deployment", "Get a deployment"), s.getDeployment)
-	add(s, api.RoleUser, op("DELETE", "/api/v1/deployments/{id}", tagDeployments, "delete-deployment", "Stop a deployment"), s.deleteDeployment)
-	raw(s, api.RoleUser, chatOperation(s), s.chat)
-}
-
-func chatOperation(s *Server) huma.Operation {
-	return op("POST", "/api/v1/deployments/{id}/chat/completions", tagDeployments, "chat", "Ask a deployed model", func(o *huma.Operation) {
-		o.Description = "Understands the requests of OpenAI's clients, with /api/v1/deployments/{id} as base URL. A request to a deployment that is starting waits up to a minute."
-		schemas := s.api.OpenAPI().Components.Schemas
-		in, out := schemas.Schema(reflect.TypeFor[api.ChatRequest](), true, "ChatRequest"), schemas.Schema(reflect.TypeFor[api.ChatCompletion](), true, "ChatCompletion")
-		o.Metadata = map[string]any{metaErrors: &huma.MediaType{Schema: schemas.Schema(reflect.TypeFor[api.ChatError](), true, "ChatError")}}
-		o.Parameters = []*huma.Param{{Name: "id", In: "path", Required: true, Schema: &huma.Schema{Type: "string"}}}
-		o.RequestBody = &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{"application/json": {Schema: in}}}
-		o.Responses = map[string]*huma.Response{"200": {Description: "The answer", Content: map[string]*huma.MediaType{"application/json": {Schema: out}, "text/event-stream": {}}}}
-	})
+func (s *Server) describeChat(o *huma.Operation) {
+	o.Description = "Understands the requests of OpenAI's clients, with /api/v1/deployments/{id} as base URL. A request to a deployment that is starting waits up to a minute."
+	schemas := s.api.OpenAPI().Components.Schemas
+	in, out := schemas.Schema(reflect.TypeFor[api.ChatRequest](), true, "ChatRequest"), schemas.Schema(reflect.TypeFor[api.ChatCompletion](), true, "ChatCompletion")
+	o.Metadata = map[string]any{metaErrors: &huma.MediaType{Schema: schemas.Schema(reflect.TypeFor[api.ChatError](), true, "ChatError")}}
+	o.Parameters = []*huma.Param{{Name: "id", In: "path", Required: true, Schema: &huma.Schema{Type: "string"}}}
+	o.RequestBody = &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{"application/json": {Schema: in}}}
+	o.Responses = map[string]*huma.Response{"200": {Description: "The answer", Content: map[string]*huma.MediaType{"application/json": {Schema: out}, "text/event-stream": {}}}}
 }
 
 type createDeploymentIn struct{ Body api.DeploymentSpec }

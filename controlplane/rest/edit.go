@@ -9,13 +9,6 @@ import (
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
-// editRoutes registers the routes that change names, labels and notes.
-func (s *Server) editRoutes() {
-	add(s, api.RoleUser, op("PATCH", "/api/v1/jobs/{id}", tagJobs, "edit-job", "Change a job's name, labels and notes"), s.editJob)
-	add(s, api.RoleUser, op("PATCH", "/api/v1/datasets/{id}", tagDatasets, "edit-dataset", "Change a dataset's name and notes"), s.editDataset)
-	add(s, api.RoleUser, op("PATCH", "/api/v1/models/{name}", tagModels, "edit-model", "Change the notes on a base model"), s.editModel)
-}
-
 type editIn struct {
 	IfMatch
 	ID   string `path:"id" maxLength:"256"`

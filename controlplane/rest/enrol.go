@@ -3,22 +3,10 @@ package rest
 import (
 	"context"
 
-	"github.com/danielgtaylor/huma/v2"
-
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
-
-func (s *Server) enrolRoutes() {
-	add(s, auth.Public, op("GET", "/agent/v1/nodes/{id}/challenge", tagAgents, "get-challenge", "Get a challenge for a node to sign when it enrolls"), s.challenge)
-	add(s, auth.Public, op("POST", "/agent/v1/nodes/{id}/enrol", tagAgents, "enrol-node", "Enroll a machine as a node, with its key and a join token", lenient, func(o *huma.Operation) {
-		o.Description = "A node that has enrolled before needs no token. It gets a new credential, which replaces the old one."
-	}), s.enrol)
-	add(s, api.RoleAdmin, op("DELETE", "/api/v1/nodes/{id}", tagNodes, "remove-node", "Remove a node and its credential", func(o *huma.Operation) {
-		o.Description = "Refused, unless forced, if attempts run on the node. Their stages then run on other nodes."
-	}), s.removeNode)
-}
 
 func (s *Server) challenge(_ context.Context, in *idIn) (*one[api.Challenge], error) {
 	return respond(s.agents.Challenge(in.ID))

@@ -13,19 +13,17 @@ import (
 	"github.com/tunemesh/tunemesh/controlplane/problem"
 )
 
-func jobFileOperation() huma.Operation {
-	return op("GET", "/api/v1/jobs/{id}/files/{path...}", tagJobs, "get-job-file", "Read a file of a job", func(o *huma.Operation) {
-		o.Description = "Sends the bytes of an artifact, also in parts (Range). path is the artifact's name, or STAGE/NAME if several stages have a file of that name. For large files, the presigned URLs of the artifacts are faster, because the bytes then do not pass through the server."
-		text := &huma.Schema{Type: "string"}
-		o.Parameters = []*huma.Param{
-			{Name: "id", In: "path", Required: true, Description: "id of the job", Schema: text},
-			{Name: "path", In: "path", Required: true, Description: "name of the artifact; it may contain slashes", Schema: text, Example: "metrics.json"},
-			{Name: "Range", In: "header", Description: "part of the file", Schema: text, Example: "bytes=0-1023"},
-		}
-		bytes := map[string]*huma.MediaType{"application/octet-stream": {Schema: &huma.Schema{Type: "string", Format: "binary"}}}
-		o.Responses = map[string]*huma.Response{"200": {Description: "The file", Content: bytes}, "206": {Description: "The requested part", Content: bytes},
-			"304": {Description: "The client has the file already"}, "416": {Description: "The file does not have the requested part"}}
-	})
+func describeJobFile(o *huma.Operation) {
+	o.Description = "Sends the bytes of an artifact, also in parts (Range). path is the artifact's name, or STAGE/NAME if several stages have a file of that name. For large files, the presigned URLs of the artifacts are faster, because the bytes then do not pass through the server."
+	text := &huma.Schema{Type: "string"}
+	o.Parameters = []*huma.Param{
+		{Name: "id", In: "path", Required: true, Description: "id of the job", Schema: text},
+		{Name: "path", In: "path", Required: true, Description: "name of the artifact; it may contain slashes", Schema: text, Example: "metrics.json"},
+		{Name: "Range", In: "header", Description: "part of the file", Schema: text, Example: "bytes=0-1023"},
+	}
+	bytes := map[string]*huma.MediaType{"application/octet-stream": {Schema: &huma.Schema{Type: "string", Format: "binary"}}}
+	o.Responses = map[string]*huma.Response{"200": {Description: "The file", Content: bytes}, "206": {Description: "The requested part", Content: bytes},
+		"304": {Description: "The client has the file already"}, "416": {Description: "The file does not have the requested part"}}
 }
 
 // fileTypes are the content types of files that a page shows. Files of jobs may come from anybody, so

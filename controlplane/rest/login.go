@@ -3,30 +3,10 @@ package rest
 import (
 	"context"
 	"encoding/base64"
-	"net/http"
-
-	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 )
-
-func (s *Server) loginRoutes() {
-	created := func(o *huma.Operation) {
-		o.DefaultStatus, o.Errors = http.StatusCreated, []int{http.StatusUnauthorized}
-	}
-	add(s, auth.Public, op("GET", "/api/v1/auth/options", tagAuth, "get-sign-in-options", "Get the ways in which people can sign in"), s.signInOptions)
-	add(s, auth.Public, op("POST", "/api/v1/auth/login", tagAuth, "login", "Log a program in with a password", created, func(o *huma.Operation) {
-		o.Description = "Returns an access token that lasts minutes, and a refresh token to get the next one with. Browsers use POST /api/v1/auth/session instead."
-	}), s.login)
-	add(s, auth.Public, op("POST", "/api/v1/auth/refresh", tagAuth, "refresh-login", "Get a new access token", created), s.refresh)
-	add(s, auth.Public, op("POST", "/api/v1/auth/logout", tagAuth, "logout", "Log a program out", func(o *huma.Operation) {
-		o.Description = "Ends the session of a refresh token, and its access tokens with it."
-	}), s.logout)
-	add(s, auth.Public, op("GET", "/.well-known/jwks.json", tagAuth, "get-signing-keys", "Get the keys that verify access tokens", func(o *huma.Operation) {
-		o.Description = "A JSON Web Key Set (RFC 7517). A valid signature does not say that the session still exists: only the API knows that."
-	}), s.signingKeys)
-}
 
 func (s *Server) signInOptions(context.Context, *struct{}) (*one[api.SignInOptions], error) {
 	return respond(s.accounts.SignInOptions(), nil)
@@ -70,4 +50,68 @@ func (s *Server) signingKeys(context.Context, *struct{}) (*one[jwks], error) {
 		out.Keys = append(out.Keys, jwk{"OKP", "Ed25519", "EdDSA", "sig", k.ID, base64.RawURLEncoding.EncodeToString(k.Public())})
 	}
 	return &one[jwks]{out}, nil
+}
+
+type startDeviceIn struct {
+	Sender
+	Body api.DeviceRequest
+}
+
+func (s *Server) startDevice(ctx context.Context, in *startDeviceIn) (*one[api.DeviceCode], error) {
+	return respond(s.accounts.StartDevice(ctx, in.from, in.Body))
+}
+
+type finishDeviceIn struct {
+	Sender
+	Body api.DeviceWait
+}
+
+func (s *Server) finishDevice(ctx context.Context, in *finishDeviceIn) (*one[api.Login], error) {
+	ctx, cancel := s.untilClose(ctx)
+	defer cancel()
+	return respond(s.accounts.FinishDevice(ctx, in.from, in.Body))
+}
+
+type deviceIn struct {
+	Code string `path:"code" maxLength:"16"`
+}
+
+func (s *Server) getDevice(_ context.Context, in *deviceIn) (*one[api.DeviceLogin], error) {
+	return respond(s.accounts.Device(in.Code))
+}
+
+type decideDeviceIn struct {
+	Code string `path:"code" maxLength:"16"`
+	Body api.DeviceDecision
+}
+
+func (s *Server) decideDevice(ctx context.Context, in *decideDeviceIn) (*one[api.DeviceLogin], error) {
+	return respond(s.accounts.DecideDevice(auth.Caller(ctx), in.Code, in.Body.Approve))
+}
+
+func (s *Server) getProvider(context.Context, *struct{}) (*one[api.Provider], error) {
+	return respond(s.accounts.Provider())
+}
+
+type providerIn struct{ Body api.Provider }
+
+func (s *Server) setProvider(ctx context.Context, in *providerIn) (*one[api.Provider], error) {
+	return respond(s.accounts.SetProvider(ctx, in.Body))
+}
+
+func (s *Server) removeProvider(ctx context.Context, _ *struct{}) (*done, error) {
+	return nil, s.accounts.RemoveProvider(ctx)
+}
+
+func (s *Server) startProvider(ctx context.Context, in *originIn) (*one[api.ProviderStart], error) {
+	return respond(s.accounts.StartProvider(ctx, in.Origin))
+}
+
+type connectIn struct {
+	Origin string `header:"Origin"`
+	Body   api.ProviderAnswer
+}
+
+func (s *Server) connectProvider(ctx context.Context, in *connectIn) (*one[api.User], error) {
+	return respond(s.accounts.ConnectProvider(ctx, auth.Caller(ctx), in.Origin, in.Body))
 }

@@ -4,8 +4,6 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/danielgtaylor/huma/v2"
-
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/artifacts"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
@@ -13,14 +11,6 @@ import (
 	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/uploads"
 )
-
-// modelRoutes registers the reads of models: base models and those that jobs have tuned.
-func (s *Server) modelRoutes() {
-	add(s, api.RoleViewer, op("GET", "/api/v1/models", tagModels, "list-models", "List models", func(o *huma.Operation) {
-		o.Description = "Lists base models and the models that jobs have tuned. The name of a tuned model is the id of its job."
-	}, modelOrder.sorts), s.listModels)
-	add(s, api.RoleViewer, op("GET", "/api/v1/models/{name}", tagModels, "get-model", "Get a model"), s.getModel)
-}
 
 var modelOrder = order[api.Model]{id: func(m api.Model) string { return m.Name }, usual: "name", by: map[string]func(api.Model) string{
 	"created_at": func(m api.Model) string { return when(m.CreatedAt) },

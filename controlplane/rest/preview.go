@@ -4,24 +4,12 @@ import (
 	"context"
 	"encoding/json"
 
-	"github.com/danielgtaylor/huma/v2"
-
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/inspect"
 	"github.com/tunemesh/tunemesh/controlplane/reader"
 )
-
-// checkRoutes registers the check of a dataset.
-func (s *Server) checkRoutes() {
-	if !s.Reader.Previews() {
-		return
-	}
-	add(s, api.RoleUser, op("POST", "/api/v1/datasets/{id}/checks", tagDatasets, "check-dataset", "Check what a job would find in a dataset", func(o *huma.Operation) {
-		o.Description = "Reads the whole file with the code of the validation and the preprocessing, which takes seconds for a million rows. Lists the rows that a job would leave out or change, each with the reasons. Further pages of the same check are fast."
-	}), s.checkDataset)
-}
 
 // inspector reads stored files for the caller.
 func (s *Server) inspector(ctx context.Context) inspect.Inspector {

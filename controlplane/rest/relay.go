@@ -14,20 +14,6 @@ import (
 	"github.com/tunemesh/tunemesh/controlplane/serve"
 )
 
-// relayRoutes registers the agent's side.
-func (s *Server) relayRoutes() {
-	add(s, api.RoleNode, op("GET", "/agent/v1/attempts/{fence}/requests", tagAgents, "next-request", "Wait for a request to the model that an attempt serves", func(o *huma.Operation) {
-		o.Description = "Responds with an empty id if there is none in time."
-	}), s.nextRequest)
-	raw(s, api.RoleNode, op("POST", "/agent/v1/attempts/{fence}/requests/{id}", tagAgents, "answer-request", "Stream the response to a request", func(o *huma.Operation) {
-		text := &huma.Schema{Type: "string"}
-		o.Parameters = []*huma.Param{{Name: "fence", In: "path", Required: true, Schema: text}, {Name: "id", In: "path", Required: true, Schema: text},
-			{Name: api.ServingStatusHeader, In: "header", Required: true, Description: "HTTP status of the response", Schema: text}}
-		o.RequestBody = &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{"application/octet-stream": {}}}
-		o.Responses = map[string]*huma.Response{"204": {Description: "The client has the response"}}
-	}), s.relayResponse)
-}
-
 type nextRequestIn struct {
 	Fence uint64 `path:"fence" doc:"fence of the attempt"`
 	Wait  string `query:"wait" doc:"how long to wait: a Go duration, at most 1m" default:"0s" example:"50s"`
@@ -74,4 +60,12 @@ func abortIfBroken(err error) error {
 		panic(http.ErrAbortHandler)
 	}
 	return err
+}
+
+func describeRelayResponse(o *huma.Operation) {
+	text := &huma.Schema{Type: "string"}
+	o.Parameters = []*huma.Param{{Name: "fence", In: "path", Required: true, Schema: text}, {Name: "id", In: "path", Required: true, Schema: text},
+		{Name: api.ServingStatusHeader, In: "header", Required: true, Description: "HTTP status of the response", Schema: text}}
+	o.RequestBody = &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{"application/octet-stream": {}}}
+	o.Responses = map[string]*huma.Response{"204": {Description: "The client has the response"}}
 }

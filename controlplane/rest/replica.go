@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
-	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/live"
 	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/state"
@@ -57,13 +56,6 @@ const contactTime = 10 * time.Second
 // upToDate reports whether this server may continue long requests.
 func (s *Server) upToDate() bool {
 	return s.Raft.IsLeader() || s.Leader != nil && time.Since(s.Raft.LastContact()) < contactTime
-}
-
-// replicaRoutes registers what read replicas ask the leader.
-func (s *Server) replicaRoutes() {
-	add(s, auth.Peer, op("GET", "/peer/v1/read-index", tagCluster, "get-read-index", "Get the index that a read replica must reach before it answers"), s.readIndex)
-	add(s, auth.Peer, op("POST", "/peer/v1/commands", tagCluster, "propose-command", "Propose a command, as a read replica", lenient), s.propose)
-	add(s, auth.Peer, op("GET", "/peer/v1/memory", tagCluster, "get-leader-memory", "Get what only the leader knows about nodes and stages"), s.memory)
 }
 
 func (s *Server) readIndex(ctx context.Context, _ *struct{}) (*one[api.ReadIndex], error) {

@@ -2,26 +2,10 @@ package rest
 
 import (
 	"context"
-	"net/http"
-
-	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/catalog"
 )
-
-// resultRoutes registers the routes that show what jobs found: curves, comparisons and files.
-func (s *Server) resultRoutes() {
-	add(s, api.RoleViewer, op("GET", "/api/v1/metrics", tagJobs, "get-metrics", "Get the curves of jobs", func(o *huma.Operation) {
-		o.Description = "Curves are thinned so that their highest and lowest points stay. Each attempt of a stage has its own curve, because a retry repeats steps."
-		o.Errors = []int{http.StatusNotFound}
-	}), s.getMetrics)
-	add(s, api.RoleViewer, op("GET", "/api/v1/comparisons", tagJobs, "compare-jobs", "Compare jobs: settings, data and scores", func(o *huma.Operation) {
-		o.Description = "Lists only the settings and data that differ. Scores have 95 % confidence intervals, and differences to the first job."
-		o.Errors = []int{http.StatusNotFound}
-	}), s.compareJobs)
-	raw(s, api.RoleViewer, jobFileOperation(), s.serveJobFile)
-}
 
 type metricsIn struct {
 	ReadParams

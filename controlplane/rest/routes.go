@@ -1,232 +1,415 @@
 package rest
 
 import (
-	"context"
 	"net/http"
-	"strings"
-	"time"
-
-	"github.com/danielgtaylor/huma/v2"
+	"slices"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/controlplane/accounts"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
-	"github.com/tunemesh/tunemesh/controlplane/problem"
 )
 
-// Tags group the routes in the OpenAPI description.
-const (
-	tagDatasets = "Datasets"
-	tagJobs     = "Jobs"
-	tagNodes    = "Nodes"
-	tagModels   = "Models"
-	tagAgents   = "Agents"
-	tagAdvice   = "Assistant"
-	tagServer   = "Server"
-)
+// routes lists every endpoint of the API: its method and path, the role that it requires, its handler, and
+// the operation ID and text for the OpenAPI document. The pages /docs and /metrics are in docs.go.
+func (s *Server) routes() []route {
+	const (
+		public, peer        = auth.Public, auth.Peer
+		viewer, user, admin = api.RoleViewer, api.RoleUser, api.RoleAdmin
+		node                = api.RoleNode
+		always              = true
+	)
+	aboutDeletion := about("Responds when the files are removed from the object store, or with pending set if that takes long. Repeating the " +
+		"request returns the same deletion for a week. Users can delete what they created themselves and the private models " +
+		"of their workspaces; anything else requires the role admin.")
+	byAdmins := about("Only admins of the workspace or of the mesh can do this.")
 
-// routes registers the routes of the OpenAPI description, each with the role that it requires.
-func (s *Server) routes() {
-	raw(s, api.RoleUser, uploadOperation(), s.uploadDataset)
-	add(s, api.RoleViewer, op("GET", "/api/v1/datasets", tagDatasets, "list-datasets", "List datasets, newest first", datasetOrder.sorts), s.listDatasets)
-	add(s, api.RoleViewer, op("GET", "/api/v1/datasets/{id}", tagDatasets, "get-dataset", "Get a dataset"), s.getDataset)
-	add(s, api.RoleUser, op("GET", "/api/v1/datasets/{id}/file", tagDatasets, "get-dataset-file", "Get a presigned URL of a dataset's file"), s.getDatasetFile)
-	if s.Reader.Previews() {
-		add(s, api.RoleUser, op("POST", "/api/v1/datasets/{id}/preview", tagDatasets, "preview-dataset", "Preview what a job would train on", func(o *huma.Operation) {
-			o.Description = "Reads the whole file with the code of the stages, which takes seconds for a million rows. Token counts are those of the bundled model. If a job could not use the dataset, faults has the reasons."
-		}), s.previewDataset)
-	}
-
-	add(s, api.RoleUser, op("POST", "/api/v1/jobs", tagJobs, "submit-job", "Submit a job", func(o *huma.Operation) {
-		o.Description = "Submitting the same id with the same spec again returns the existing job, with status 200 instead of 201."
-		o.DefaultStatus = http.StatusCreated
-	}), s.submitJob)
-	add(s, api.RoleViewer, op("GET", "/api/v1/jobs", tagJobs, "list-jobs", "List jobs, newest first", jobOrder.sorts), s.listJobs)
-	add(s, api.RoleViewer, op("GET", "/api/v1/jobs/{id}", tagJobs, "get-job", "Get a job with its stages"), s.getJob)
-	add(s, api.RoleUser, op("POST", "/api/v1/jobs/{id}/cancel", tagJobs, "cancel-job", "Cancel a job"), s.cancelJob)
-	add(s, api.RoleUser, op("POST", "/api/v1/jobs/{id}/resume", tagJobs, "resume-job", "Resume a failed or cancelled job after its last successful stage"), s.resumeJob)
-	add(s, api.RoleViewer, op("GET", "/api/v1/jobs/{id}/stages", tagJobs, "list-stages", "List a job's stages in topological order", stageOrder.sorts), s.listStages)
-	add(s, api.RoleViewer, op("GET", "/api/v1/jobs/{id}/attempts", tagJobs, "list-attempts", "List a job's attempts, oldest first", attemptOrder.sorts), s.listAttempts)
-	add(s, api.RoleViewer, op("GET", "/api/v1/jobs/{id}/artifacts", tagJobs, "list-artifacts", "List the artifacts of a job, with presigned URLs", artifactOrder.sorts), s.listArtifacts)
-	add(s, api.RoleViewer, op("GET", "/api/v1/jobs/{id}/dead-letters", tagJobs, "list-job-dead-letters", "List a job's dead letters", deadLetterOrder.sorts), s.listJobDeadLetters)
-	raw(s, api.RoleViewer, eventsOperation(), s.streamEvents)
-	add(s, api.RoleViewer, op("GET", "/api/v1/dead-letters", tagJobs, "list-dead-letters", "List all dead letters", deadLetterOrder.sorts), s.listDeadLetters)
-
-	add(s, api.RoleViewer, op("GET", "/api/v1/nodes", tagNodes, "list-nodes", "List nodes", nodeOrder.sorts), s.listNodes)
-	add(s, api.RoleViewer, op("GET", "/api/v1/nodes/{id}", tagNodes, "get-node", "Get a node"), s.getNode)
-	add(s, api.RoleAdmin, op("PATCH", "/api/v1/nodes/{id}", tagNodes, "change-node", "Drain a node, or decide whether it may run attempts"), s.changeNode)
-
-	s.modelRoutes()
-	add(s, api.RoleUser, op("GET", "/api/v1/models/{name}/files", tagModels, "list-model-files", "List the files of a base model, with presigned URLs"), s.listModelFiles)
-	add(s, api.RoleUser, op("GET", "/api/v1/models/{name}/objects", tagModels, "list-model-objects", "List the files under base/NAME in the bucket models, to import them"), s.listModelObjects)
-	add(s, api.RoleUser, op("POST", "/api/v1/models/{name}/uploads", tagModels, "request-model-uploads", "Get presigned URLs to upload the files of a base model"), s.requestModelUploads)
-	add(s, api.RoleUser, op("PUT", "/api/v1/models/{name}", tagModels, "create-model", "Register an uploaded base model", func(o *huma.Operation) {
-		o.Description = "The server first reads the files and checks their hashes, which takes a few seconds per GB. Registering the same name with the same files again returns the existing model, with status 200 instead of 201. Replacing a model requires the role admin."
-		o.DefaultStatus = http.StatusCreated
-	}), s.createModel)
-
-	add(s, api.RoleNode, op("PUT", "/agent/v1/nodes/{id}", tagAgents, "register-node", "Register a node", lenient), s.registerNode)
-	add(s, api.RoleNode, op("POST", "/agent/v1/nodes/{id}/heartbeat", tagAgents, "heartbeat", "Renew a node's lease", lenient), s.heartbeat)
-	add(s, api.RoleNode, op("PUT", "/agent/v1/nodes/{id}/drain", tagAgents, "drain-own-node", "Take a node out of service while its program is upgraded", lenient), s.drainOwnNode)
-	add(s, api.RoleNode, op("GET", "/agent/v1/nodes/{id}/assignments", tagAgents, "get-assignments", "Wait for the attempts that a node must run", func(o *huma.Operation) {
-		o.Description = "Responds as soon as the index differs from the given one, or after the wait. The node must stop every attempt that is not in the response."
-	}), s.assignments)
-	add(s, api.RoleNode, op("POST", "/agent/v1/attempts/{fence}/events", tagAgents, "append-events", "Append events of an attempt", lenient), s.appendEvents)
-	add(s, api.RoleNode, op("POST", "/agent/v1/attempts/{fence}/uploads", tagAgents, "request-uploads", "Get presigned URLs to upload files of an attempt", lenient), s.requestUploads)
-	add(s, api.RoleNode, op("POST", "/agent/v1/attempts/{fence}/checkpoints", tagAgents, "report-checkpoint", "Register an uploaded checkpoint", lenient), s.reportCheckpoint)
-	add(s, api.RoleNode, op("POST", "/agent/v1/attempts/{fence}/report", tagAgents, "report-attempt", "Report the start or the end of an attempt", lenient), s.reportAttempt)
-
-	add(s, api.RoleMetrics, op("GET", "/api/v1/sd/prometheus", tagServer, "discover-targets", "List the targets for Prometheus HTTP service discovery"), s.discoverTargets)
-	s.feedRoutes()
-	s.resultRoutes()
-	s.deletionRoutes()
-	s.editRoutes()
-	s.checkRoutes()
-	s.usageRoutes()
-	s.workspaceRoutes()
-	s.relayRoutes()
-	s.deploymentRoutes()
-	s.enrolRoutes()
-	s.tokenRoutes()
-	s.sessionRoutes()
-	s.loginRoutes()
-	s.deviceRoutes()
-	s.providerRoutes()
-	s.userRoutes()
-	s.profileRoutes()
-	s.clusterRoutes()
-	s.probeRoutes()
-	s.auditRoutes()
-	s.multipartRoutes()
-	s.adviceRoutes()
-
-	add(s, auth.Public, op("GET", "/api/v1/version", tagServer, "get-version", "Get the server's version"), s.version)
-	add(s, auth.Public, op("GET", "/healthz", tagServer, "healthz", "Check that the server is running"), s.healthz)
-	add(s, auth.Public, op("GET", "/readyz", tagServer, "readyz", "Check that the server is ready: it knows a leader and the object store answers"), s.readyz)
-}
-
-func op(method, path, tag, id, summary string, changes ...func(*huma.Operation)) huma.Operation {
-	o := huma.Operation{Method: method, Path: path, Tags: []string{tag}, OperationID: id, Summary: summary}
-	for _, change := range changes {
-		change(&o)
-	}
-	return o
-}
-
-// lenient accepts fields that a newer agent may add: the handler checks the body, not the
-// schema.
-func lenient(o *huma.Operation) { o.SkipValidateBody = true }
-
-// add registers a route with typed input and output.
-func add[I, O any](s *Server, role api.Role, o huma.Operation, handle func(context.Context, *I) (*O, error)) {
-	s.rule(role, &o)
-	// readBody has read the body and checked its size.
-	o.MaxBodyBytes, o.BodyReadTimeout = -1, -1
-	huma.Register(s.document(o.Path), o, func(ctx context.Context, in *I) (*O, error) {
-		if o.Method != http.MethodGet { // the body may have taken long
-			if err := s.stillAllowed(ctx); err != nil {
-				return nil, s.asProblem(err)
-			}
-		}
-		if read, ok := any(in).(interface{ read() ReadParams }); ok {
-			if err := s.fresh(ctx, read.read()); err != nil {
-				return nil, s.asProblem(err)
-			}
-		}
-		out, err := handle(ctx, in)
-		if err != nil {
-			return nil, s.asProblem(err)
-		}
-		return out, nil
-	})
-}
-
-// raw registers a route that reads the request body or writes the response itself.
-func raw(s *Server, role api.Role, o huma.Operation, handle func(http.ResponseWriter, *http.Request) error) {
-	s.rule(role, &o)
-	described := o
-	described.Path = strings.Replace(o.Path, "...}", "}", 1) // of a parameter with slashes
-	s.rules[o.Method+" "+described.Path] = role
-	s.document(o.Path).OpenAPI().AddOperation(&described)
-	s.mux.HandleFunc(o.Method+" "+o.Path, func(w http.ResponseWriter, r *http.Request) {
-		if err := handle(w, r); err != nil {
-			s.writeError(w, r, err)
-		}
-	})
-}
-
-// rule records the role that a route requires, and describes it.
-func (s *Server) rule(role api.Role, o *huma.Operation) {
-	s.rules[o.Method+" "+o.Path] = role
-	if role != auth.Public {
-		o.Security = []map[string][]string{{"token": {}}}
-		o.Description += "\n\nRequires the role " + string(role) + "."
-	}
-}
-
-// ReadParams are the parameters of every read. A handler whose input embeds them runs once the state is
-// recent enough. It is exported because huma ignores embedded types that are not.
-type ReadParams struct {
-	Stale string `query:"stale" doc:"let this server respond from its own state, which may be outdated; by default the leader responds" example:"true"`
-	Index uint64 `query:"index" doc:"wait until the state has reached this index, for example the index of your own write"`
-}
-
-func (p ReadParams) read() ReadParams { return p }
-
-type staleKey struct{}
-
-// indexWait limits the wait for an index.
-const indexWait = 10 * time.Second
-
-// fresh returns once the state is recent enough for a read.
-func (s *Server) fresh(ctx context.Context, p ReadParams) error {
-	if ctx.Value(staleKey{}) == nil && ctx.Value(caughtUpKey{}) == nil {
-		if err := s.Raft.ConsistentRead(ctx); err != nil {
-			return err
-		}
-	}
-	newest := s.view(ctx).Index()
-	if p.Index <= newest {
-		return nil
-	}
-	if s.Raft.IsLeader() { // nothing later has been acknowledged
-		return problem.Field("index", "is %d, but the newest index is %d", p.Index, newest)
-	}
-	ctx, cancel := context.WithTimeout(ctx, indexWait)
-	defer cancel()
-	if err := s.Raft.WaitIndex(ctx, p.Index); err != nil {
-		return problem.Unavailable("this server has not reached index %d yet", p.Index)
-	}
-	return nil
-}
-
-// list is one page of a listing.
-type list[T any] struct {
-	Items []T    `json:"items"`
-	Next  string `json:"next,omitempty" doc:"cursor of the next page; absent on the last page"`
-}
-
-type listOut[T any] struct{ Body list[T] }
-
-func listed[T any](items []T) *listOut[T] {
-	if items == nil {
-		items = []T{}
-	}
-	return &listOut[T]{Body: list[T]{Items: items}}
-}
-
-type one[T any] struct{ Body T }
-
-// respond turns the result of a rule into that of a handler.
-func respond[T any](body T, err error) (*one[T], error) { return &one[T]{body}, err }
-
-type readIn struct{ ReadParams }
-
-type readID struct {
-	ReadParams
-	ID string `path:"id" maxLength:"256"`
-}
-
-// may documents statuses that an operation answers with besides those that all operations have.
-func may(statuses ...int) func(*huma.Operation) {
-	return func(o *huma.Operation) { o.Errors = append(o.Errors, statuses...) }
+	return slices.Concat(
+		group("Datasets", always,
+			typed("GET /api/v1/datasets", viewer, s.listDatasets, "list-datasets",
+				"List datasets, newest first", datasetOrder.sorts),
+			raw("POST /api/v1/datasets", user, s.uploadDataset, "upload-dataset",
+				"Upload a dataset", describeUpload),
+			typed("GET /api/v1/datasets/{id}", viewer, s.getDataset, "get-dataset",
+				"Get a dataset"),
+			typed("PATCH /api/v1/datasets/{id}", user, s.editDataset, "edit-dataset",
+				"Change a dataset's name and notes"),
+			typed("DELETE /api/v1/datasets/{id}", user, s.deleteDataset, "delete-dataset",
+				"Delete a dataset", aboutDeletion),
+			typed("GET /api/v1/datasets/{id}/file", user, s.getDatasetFile, "get-dataset-file",
+				"Get a presigned URL of a dataset's file"),
+		),
+		group("Datasets", s.Reader.Previews(),
+			typed("POST /api/v1/datasets/{id}/checks", user, s.checkDataset, "check-dataset",
+				"Check what a job would find in a dataset",
+				about("Reads the whole file with the code of the validation and the preprocessing, which takes seconds for a million "+
+					"rows. Lists the rows that a job would leave out or change, each with the reasons. Further pages of the same check "+
+					"are fast.")),
+			typed("POST /api/v1/datasets/{id}/preview", user, s.previewDataset, "preview-dataset",
+				"Preview what a job would train on",
+				about("Reads the whole file with the code of the stages, which takes seconds for a million rows. Token counts are those "+
+					"of the bundled model. If a job could not use the dataset, faults has the reasons.")),
+		),
+		group("Jobs", always,
+			typed("GET /api/v1/comparisons", viewer, s.compareJobs, "compare-jobs",
+				"Compare jobs: settings, data and scores", may(http.StatusNotFound),
+				about("Lists only the settings and data that differ. Scores have 95 % confidence intervals, and differences to the first job.")),
+			typed("GET /api/v1/dead-letters", viewer, s.listDeadLetters, "list-dead-letters",
+				"List all dead letters", deadLetterOrder.sorts),
+			typed("GET /api/v1/failures", viewer, s.failures, "list-failures",
+				"List dead letters grouped by cause, the most frequent first"),
+			typed("GET /api/v1/jobs", viewer, s.listJobs, "list-jobs",
+				"List jobs, newest first", jobOrder.sorts),
+			typed("POST /api/v1/jobs", user, s.submitJob, "submit-job",
+				"Submit a job", created,
+				about("Submitting the same id with the same spec again returns the existing job, with status 200 instead of 201.")),
+			typed("GET /api/v1/jobs/{id}", viewer, s.getJob, "get-job",
+				"Get a job with its stages"),
+			typed("PATCH /api/v1/jobs/{id}", user, s.editJob, "edit-job",
+				"Change a job's name, labels and notes"),
+			typed("DELETE /api/v1/jobs/{id}", user, s.deleteJob, "delete-job",
+				"Delete a job that has ended, with all its files and events", aboutDeletion),
+			typed("GET /api/v1/jobs/{id}/artifacts", viewer, s.listArtifacts, "list-artifacts",
+				"List the artifacts of a job, with presigned URLs", artifactOrder.sorts),
+			typed("GET /api/v1/jobs/{id}/attempts", viewer, s.listAttempts, "list-attempts",
+				"List a job's attempts, oldest first", attemptOrder.sorts),
+			typed("POST /api/v1/jobs/{id}/cancel", user, s.cancelJob, "cancel-job",
+				"Cancel a job"),
+			typed("DELETE /api/v1/jobs/{id}/checkpoints", user, s.deleteCheckpoints, "delete-checkpoints",
+				"Delete checkpoints of a job that has ended", aboutDeletion),
+			typed("GET /api/v1/jobs/{id}/dead-letters", viewer, s.listJobDeadLetters, "list-job-dead-letters",
+				"List a job's dead letters", deadLetterOrder.sorts),
+			raw("GET /api/v1/jobs/{id}/events", viewer, s.streamEvents, "stream-events",
+				"Stream a job's events", describeEvents),
+			raw("GET /api/v1/jobs/{id}/files/{path...}", viewer, s.serveJobFile, "get-job-file",
+				"Read a file of a job", describeJobFile),
+			typed("POST /api/v1/jobs/{id}/resume", user, s.resumeJob, "resume-job",
+				"Resume a failed or cancelled job after its last successful stage"),
+			typed("GET /api/v1/jobs/{id}/stages", viewer, s.listStages, "list-stages",
+				"List a job's stages in topological order", stageOrder.sorts),
+			typed("GET /api/v1/metrics", viewer, s.getMetrics, "get-metrics",
+				"Get the curves of jobs", may(http.StatusNotFound),
+				about("Curves are thinned so that their highest and lowest points stay. Each attempt of a stage has its own curve, "+
+					"because a retry repeats steps.")),
+			typed("POST /api/v1/plans", user, s.planJob, "plan-job",
+				"Plan a job without submitting it"),
+			typed("GET /api/v1/settings", viewer, s.listSettings, "list-settings",
+				"List the settings of a job's config"),
+		),
+		group("Models", always,
+			typed("GET /api/v1/models", viewer, s.listModels, "list-models",
+				"List models", modelOrder.sorts,
+				about("Lists base models and the models that jobs have tuned. The name of a tuned model is the id of its job.")),
+			typed("GET /api/v1/models/{name}", viewer, s.getModel, "get-model",
+				"Get a model"),
+			typed("PUT /api/v1/models/{name}", user, s.createModel, "create-model",
+				"Register an uploaded base model", created,
+				about("The server first reads the files and checks their hashes, which takes a few seconds per GB. Registering the same "+
+					"name with the same files again returns the existing model, with status 200 instead of 201. Replacing a model "+
+					"requires the role admin.")),
+			typed("PATCH /api/v1/models/{name}", user, s.editModel, "edit-model",
+				"Change the notes on a base model"),
+			typed("DELETE /api/v1/models/{name}", user, s.deleteModel, "delete-model",
+				"Delete a base model", aboutDeletion),
+			typed("GET /api/v1/models/{name}/files", user, s.listModelFiles, "list-model-files",
+				"List the files of a base model, with presigned URLs"),
+			typed("POST /api/v1/models/{name}/multipart", user, s.modelPart(api.MultipartBegin), "begin-model-multipart",
+				"Start or continue the multipart upload of a base model's file", lenient),
+			typed("POST /api/v1/models/{name}/multipart/abort", user, s.modelPart(api.MultipartAbort), "abort-model-multipart",
+				"Abort the multipart upload of a base model's file", lenient),
+			typed("POST /api/v1/models/{name}/multipart/complete", user, s.modelPart(api.MultipartComplete), "complete-model-multipart",
+				"Complete the multipart upload of a base model's file", lenient),
+			typed("POST /api/v1/models/{name}/multipart/links", user, s.modelPart(api.MultipartLinks), "link-model-parts",
+				"Get presigned URLs to upload parts of a base model's file", lenient),
+			typed("GET /api/v1/models/{name}/objects", user, s.listModelObjects, "list-model-objects",
+				"List the files under base/NAME in the bucket models, to import them"),
+			typed("POST /api/v1/models/{name}/uploads", user, s.requestModelUploads, "request-model-uploads",
+				"Get presigned URLs to upload the files of a base model"),
+		),
+		group("Deployments", always,
+			typed("GET /api/v1/deployments", viewer, s.listDeployments, "list-deployments",
+				"List deployments, newest first", deploymentOrder.sorts),
+			typed("POST /api/v1/deployments", user, s.createDeployment, "create-deployment",
+				"Serve a model", created,
+				about("Places a process that loads the model on a node. If the same model is already served, that deployment is returned, "+
+					"with status 200 instead of 201.")),
+			typed("GET /api/v1/deployments/{id}", viewer, s.getDeployment, "get-deployment",
+				"Get a deployment"),
+			typed("DELETE /api/v1/deployments/{id}", user, s.deleteDeployment, "delete-deployment",
+				"Stop a deployment"),
+			raw("POST /api/v1/deployments/{id}/chat/completions", user, s.chat, "chat",
+				"Ask a deployed model", s.describeChat),
+		),
+		group("Assistant", always,
+			raw("GET /api/v1/ai/answers/{id}", viewer, s.streamAnswer, "stream-answer",
+				"Stream the wording of an advice by a language model", s.describeStreamAnswer),
+			typed("POST /api/v1/ai/detect-task", user, s.detectTask, "detect-task",
+				"Find the task that some data are for", may(http.StatusNotFound),
+				about("Needs a dataset, some rows, or the beginning of a file. A dataset is read as a whole, with the code of a job's stages.")),
+			typed("POST /api/v1/ai/diagnose-errors", viewer, s.diagnoseErrors, "diagnose-errors",
+				"Find out why a job or a program failed", may(http.StatusNotFound)),
+			typed("POST /api/v1/ai/explain-metrics", viewer, s.explainMetrics, "explain-metrics",
+				"Explain the curves of a training", may(http.StatusNotFound)),
+			typed("POST /api/v1/ai/suggest-config", user, s.suggestConfig, "suggest-config",
+				"Suggest a base model and settings", may(http.StatusNotFound),
+				about("From the amount and the kind of the data, the machines of the mesh, and earlier jobs on the same data.")),
+		),
+		group("Nodes", always,
+			typed("GET /api/v1/nodes", viewer, s.listNodes, "list-nodes",
+				"List nodes", nodeOrder.sorts),
+			typed("GET /api/v1/nodes/{id}", viewer, s.getNode, "get-node",
+				"Get a node"),
+			typed("PATCH /api/v1/nodes/{id}", admin, s.changeNode, "change-node",
+				"Drain a node, or decide whether it may run attempts"),
+			typed("DELETE /api/v1/nodes/{id}", admin, s.removeNode, "remove-node",
+				"Remove a node and its credential",
+				about("Refused, unless forced, if attempts run on the node. Their stages then run on other nodes.")),
+			typed("GET /api/v1/nodes/{id}/attempts", viewer, s.nodeAttempts, "list-node-attempts",
+				"List the attempts of a node, newest first"),
+			typed("GET /api/v1/nodes/{id}/load", viewer, s.nodeLoad, "get-node-load",
+				"Get the load of a node over time",
+				about("Has a sample per minute of the last day. Only the leader keeps them: after a change of the leader, they begin "+
+					"again. For longer periods, use Prometheus.")),
+		),
+		group("Sign-in", always,
+			typed("GET /.well-known/jwks.json", public, s.signingKeys, "get-signing-keys",
+				"Get the keys that verify access tokens",
+				about("A JSON Web Key Set (RFC 7517). A valid signature does not say that the session still exists: only the API knows that.")),
+			typed("POST /api/v1/auth/codes", viewer, s.createSignInCode, "create-sign-in-code",
+				"Create a code that signs one browser in as the caller", created),
+			typed("POST /api/v1/auth/device", public, s.startDevice, "start-device-login",
+				"Start the login of a program that a person approves in a browser", may(http.StatusNotFound), created),
+			typed("POST /api/v1/auth/device/login", public, s.finishDevice, "finish-device-login",
+				"Wait until the login is approved", may(http.StatusUnauthorized),
+				about("Responds after half a minute at the latest. If the token is empty, nobody has decided yet: repeat the request.")),
+			typed("GET /api/v1/auth/device/{code}", viewer, s.getDevice, "get-device-login",
+				"Get the program that waits with a code"),
+			typed("POST /api/v1/auth/device/{code}", viewer, s.decideDevice, "decide-device-login",
+				"Log a program in as the caller, or refuse it"),
+			typed("POST /api/v1/auth/invitation", public, s.getInvitation, "get-invitation",
+				"Get who is invited", may(http.StatusUnauthorized)),
+			typed("POST /api/v1/auth/invitation/accept", public, s.acceptInvitation, "accept-invitation",
+				"Choose a password and sign a browser in", created, may(http.StatusUnauthorized)),
+			typed("POST /api/v1/auth/login", public, s.login, "login",
+				"Log a program in with a password", created, may(http.StatusUnauthorized),
+				about("Returns an access token that lasts minutes, and a refresh token to get the next one with. Browsers use POST "+
+					"/api/v1/auth/session instead.")),
+			typed("POST /api/v1/auth/logout", public, s.logout, "logout",
+				"Log a program out", about("Ends the session of a refresh token, and its access tokens with it.")),
+			typed("GET /api/v1/auth/options", public, s.signInOptions, "get-sign-in-options",
+				"Get the ways in which people can sign in"),
+			typed("GET /api/v1/auth/provider", admin, s.getProvider, "get-provider",
+				"Get the OpenID provider, without its secret", may(http.StatusNotFound)),
+			typed("PUT /api/v1/auth/provider", admin, s.setProvider, "set-provider",
+				"Let people sign in with an OpenID provider",
+				about("The server first reads the provider's configuration. Register ORIGIN"+accounts.SignInPage+" as a redirect URI "+
+					"there, where ORIGIN is the address of the web UI.")),
+			typed("DELETE /api/v1/auth/provider", admin, s.removeProvider, "remove-provider",
+				"Remove the OpenID provider"),
+			typed("POST /api/v1/auth/provider/start", public, s.startProvider, "start-provider-sign-in",
+				"Get the provider's page, to sign a browser in", may(http.StatusNotFound)),
+			typed("POST /api/v1/auth/refresh", public, s.refresh, "refresh-login",
+				"Get a new access token", created, may(http.StatusUnauthorized)),
+			typed("GET /api/v1/auth/session", viewer, s.session, "get-session",
+				"Get who is signed in"),
+			typed("POST /api/v1/auth/session", public, s.signIn, "sign-in",
+				"Sign a browser in", created, may(http.StatusUnauthorized, http.StatusNotFound),
+				about("Sets a cookie that scripts cannot read. The session ends after 7 days, when it is signed out, when the user's "+
+					"password changes, or when the token that it was opened with is revoked.")),
+			typed("DELETE /api/v1/auth/session", viewer, s.signOut, "sign-out",
+				"Sign a browser out"),
+		),
+		group("Users", always,
+			typed("GET /api/v1/profile", viewer, s.profile, "get-profile",
+				"Get your own account", may(http.StatusConflict)),
+			typed("PATCH /api/v1/profile", viewer, s.changeProfile, "change-profile",
+				"Change your own name or password"),
+			typed("POST /api/v1/profile/provider", viewer, s.connectProvider, "connect-provider",
+				"Connect your account with your login at the OpenID provider", may(http.StatusNotFound)),
+			typed("DELETE /api/v1/profile/sessions/{id}", viewer, s.endSession, "end-session",
+				"Sign yourself out somewhere else"),
+			typed("GET /api/v1/users", admin, s.listUsers, "list-users",
+				"List accounts", userOrder.sorts),
+			typed("POST /api/v1/users", admin, s.createUser, "create-user",
+				"Create an account, or invite somebody", created, may(http.StatusNotFound),
+				about("Without a password, the response has an invitation: the code of a link with which its owner chooses one.")),
+			typed("GET /api/v1/users/{id}", admin, s.getUser, "get-user",
+				"Get an account, by id or e-mail address"),
+			typed("PATCH /api/v1/users/{id}", admin, s.changeUser, "change-user",
+				"Change or disable an account"),
+			typed("DELETE /api/v1/users/{id}", admin, s.deleteUser, "delete-user",
+				"Delete an account", about("Its tokens and sessions end at once. What the user has created stays.")),
+			typed("POST /api/v1/users/{id}/invitation", admin, s.inviteUser, "invite-user",
+				"Make a link with which a user chooses a new password", created),
+		),
+		group("Tokens", always,
+			typed("GET /api/v1/tokens", viewer, s.listTokens, "list-tokens",
+				"List tokens, newest first", tokenOrder.sorts,
+				about("Admins see all tokens, others their own. A user's token sees itself and those that were made with it.")),
+			typed("POST /api/v1/tokens", viewer, s.createToken, "create-token",
+				"Create a token", created,
+				about("Users create tokens for themselves, which never grant more than the user may do. Admins also create those of "+
+					"nodes, servers and programs. The response contains the token. It cannot be shown again, because the server keeps "+
+					"only its hash. Repeating the request with the same Idempotency-Key returns the same token, with status 200 instead "+
+					"of 201.")),
+			typed("DELETE /api/v1/tokens/{id}", viewer, s.revokeToken, "revoke-token",
+				"Revoke a token",
+				about("What was made with the token ends too. The last admin token cannot be revoked as long as no admin account could sign in.")),
+		),
+		group("Workspaces", always,
+			typed("GET /api/v1/workspaces", viewer, s.listWorkspaces, "list-workspaces",
+				"List your workspaces, with what they use", workspaceOrder.sorts),
+			typed("POST /api/v1/workspaces", admin, s.createWorkspace, "create-workspace",
+				"Create a workspace", created),
+			typed("GET /api/v1/workspaces/{name}", viewer, s.getWorkspace, "get-workspace",
+				"Get a workspace with its members, its quota and what it uses"),
+			typed("DELETE /api/v1/workspaces/{name}", admin, s.deleteWorkspace, "delete-workspace",
+				"Delete an empty workspace",
+				about("Refused if the workspace has jobs, datasets or models. Revokes the tokens that are limited to it.")),
+			typed("PUT /api/v1/workspaces/{name}/members/{user}", user, s.setMember, "set-member",
+				"Add a member to a workspace, or change the role", byAdmins),
+			typed("DELETE /api/v1/workspaces/{name}/members/{user}", user, s.removeMember, "remove-member",
+				"Remove a member from a workspace", byAdmins),
+			typed("PATCH /api/v1/workspaces/{name}/quota", admin, s.changeQuota, "change-quota",
+				"Change the quota of a workspace"),
+		),
+		group("Cluster", always,
+			typed("GET /api/v1/cluster/settings", viewer, s.clusterSettings, "get-cluster-settings",
+				"Get the cluster's settings"),
+			typed("PATCH /api/v1/cluster/settings", admin, s.changeClusterSettings, "change-cluster-settings",
+				"Change the cluster's settings"),
+		),
+		group("Cluster", s.Cluster != nil,
+			typed("GET /api/v1/cluster/gossip", viewer, s.listGossip, "list-gossip-members",
+				"List the gossip members that this server sees"),
+			typed("GET /api/v1/cluster/gossip-key", admin, s.gossipKey, "get-gossip-key",
+				"Get digests of the gossip encryption keys"),
+			typed("POST /api/v1/cluster/gossip-key/rotate", admin, s.rotateGossipKey, "rotate-gossip-key",
+				"Start to replace the gossip encryption key",
+				about("The replacement takes three steps of a few heartbeats each, so that every member gets the new key in time. "+
+					"Repeating the request meanwhile has no effect.")),
+			typed("POST /api/v1/cluster/leave", admin, s.leave, "leave",
+				"Make this server leave the cluster and shut down"),
+			typed("GET /api/v1/cluster/servers", viewer, s.listServers, "list-servers",
+				"List the servers of the control plane", serverOrder.sorts),
+			typed("DELETE /api/v1/cluster/servers/{id}", admin, s.removeServer, "remove-server",
+				"Remove a failed server", about("Refused, unless forced, if the remaining reachable servers would not form a quorum.")),
+			typed("GET /api/v1/cluster/stores", admin, s.stores, "get-stores",
+				"Get the object store and the event log, without their keys"),
+			typed("PATCH /api/v1/cluster/stores", admin, s.changeStores, "change-stores",
+				"Change the object store and the event log", about("All servers restart to use them. Existing files are not copied.")),
+			typed("POST /api/v1/cluster/transfer", admin, s.transfer, "transfer-leadership",
+				"Transfer the leadership to another server", may(http.StatusNotFound)),
+			typed("POST /peer/v1/admit", api.RoleServer, s.admitServer, "admit-server",
+				"Get a certificate for a new server with a join token", lenient),
+			typed("POST /peer/v1/bootstrap", peer, s.agree, "agree-to-bootstrap",
+				"Ask a server to bootstrap a cluster together", lenient),
+			typed("POST /peer/v1/commands", peer, s.propose, "propose-command",
+				"Propose a command, as a read replica", lenient),
+			typed("POST /peer/v1/depart", peer, s.departServer, "depart-server",
+				"Leave the cluster as a server", lenient),
+			typed("POST /peer/v1/hello", peer, s.hello, "hello",
+				"Exchange information between servers", lenient),
+			typed("POST /peer/v1/join", peer, s.joinServer, "join-server",
+				"Join the cluster as a server", lenient),
+			typed("GET /peer/v1/memory", peer, s.memory, "get-leader-memory",
+				"Get what only the leader knows about nodes and stages"),
+			typed("GET /peer/v1/read-index", peer, s.readIndex, "get-read-index",
+				"Get the index that a read replica must reach before it answers"),
+			typed("GET /peer/v1/status", peer, s.serverStatus, "get-server-status",
+				"Get the status of this server, as another server"),
+			typed("GET /peer/v1/stores/keys", peer, s.storeKeys, "get-store-keys",
+				"Get the object store and the event log with their keys, as a server that joins"),
+		),
+		group("Backups", s.Backups != nil,
+			typed("GET /api/v1/backups", admin, s.listBackups, "list-backups",
+				"List the backups of the control plane's state, newest first", backupOrder.sorts),
+			typed("POST /api/v1/backups", admin, s.makeBackup, "make-backup",
+				"Back up the control plane's state now"),
+			typed("GET /api/v1/backups/schedule", admin, s.backupSchedule, "get-backup-schedule",
+				"Get when and where the state is backed up, and whether that works"),
+			typed("PATCH /api/v1/backups/schedule", admin, s.changeBackupSchedule, "change-backup-schedule",
+				"Change when and where the state is backed up"),
+			typed("POST /api/v1/backups/stored-files", admin, s.findMissing, "find-missing-files",
+				"List which of the given files are missing in the object store"),
+			raw("GET /api/v1/backups/{name}", admin, s.downloadBackup, "download-backup",
+				"Download an encrypted backup", describeDownloadBackup),
+		),
+		group("Server", always,
+			typed("POST /api/v1/doctor/probe", auth.NodeOrUser, s.probeStore, "probe-store",
+				"Get presigned URLs to test the connection to the object store", lenient),
+			raw("GET /api/v1/events", viewer, s.streamChanges, "stream-changes",
+				"Stream the changes of jobs, nodes, datasets and models", s.describeStreamChanges),
+			typed("GET /api/v1/sd/prometheus", api.RoleMetrics, s.discoverTargets, "discover-targets",
+				"List the targets for Prometheus HTTP service discovery"),
+			typed("GET /api/v1/storage", viewer, s.storage, "get-storage",
+				"Get the used space by kind of file",
+				about("Counts the files that the mesh knows of. Leftovers that can be removed are in /api/v1/garbage.")),
+			typed("GET /api/v1/version", public, s.version, "get-version",
+				"Get the server's version"),
+			typed("GET /healthz", public, s.healthz, "healthz",
+				"Check that the server is running"),
+			typed("GET /readyz", public, s.readyz, "readyz",
+				"Check that the server is ready: it knows a leader and the object store answers"),
+		),
+		group("Server", s.Audit != nil,
+			typed("GET /api/v1/audit", admin, s.listAudit, "list-audit-log",
+				"List who did what, newest first", auditOrder.sorts,
+				about("Each entry contains the hash of the one before. Read all of them with sort=seq to check that none was changed or "+
+					"removed, as `tunemesh audit verify` does. If few entries match, a page can be empty although there are more: "+
+					"continue while there is a next.")),
+		),
+		group("Server", s.Cluster != nil,
+			typed("GET /api/v1/status", viewer, s.status, "get-status",
+				"Get the status of the mesh and what needs attention"),
+		),
+		group("Server", s.Garbage != nil,
+			typed("GET /api/v1/garbage", user, s.findGarbage, "find-garbage",
+				"List what the mesh no longer needs, the largest first", garbageOrder.sorts),
+			typed("DELETE /api/v1/garbage", admin, s.collectGarbage, "collect-garbage",
+				"Remove what the mesh no longer needs"),
+		),
+		group("Server", s.Snapshots != nil,
+			raw("GET /api/v1/snapshot", admin, s.saveSnapshot, "save-snapshot",
+				"Save the control plane's state", describeSnapshot),
+			raw("POST /api/v1/snapshot/restore", admin, s.restoreSnapshot, "restore-snapshot",
+				"Restore the control plane's state from a snapshot", describeRestore),
+		),
+		group("Agents", always,
+			typed("POST /agent/v1/attempts/{fence}/checkpoints", node, s.reportCheckpoint, "report-checkpoint",
+				"Register an uploaded checkpoint", lenient),
+			typed("POST /agent/v1/attempts/{fence}/events", node, s.appendEvents, "append-events",
+				"Append events of an attempt", lenient),
+			typed("POST /agent/v1/attempts/{fence}/multipart", node, s.attemptPart(api.MultipartBegin), "begin-multipart",
+				"Start or continue the multipart upload of an attempt's file", lenient),
+			typed("POST /agent/v1/attempts/{fence}/multipart/abort", node, s.attemptPart(api.MultipartAbort), "abort-multipart",
+				"Abort the multipart upload of an attempt's file", lenient),
+			typed("POST /agent/v1/attempts/{fence}/multipart/complete", node, s.attemptPart(api.MultipartComplete), "complete-multipart",
+				"Complete the multipart upload of an attempt's file", lenient),
+			typed("POST /agent/v1/attempts/{fence}/multipart/links", node, s.attemptPart(api.MultipartLinks), "link-parts",
+				"Get presigned URLs to upload parts of an attempt's file", lenient),
+			typed("POST /agent/v1/attempts/{fence}/report", node, s.reportAttempt, "report-attempt",
+				"Report the start or the end of an attempt", lenient),
+			typed("GET /agent/v1/attempts/{fence}/requests", node, s.nextRequest, "next-request",
+				"Wait for a request to the model that an attempt serves", about("Responds with an empty id if there is none in time.")),
+			raw("POST /agent/v1/attempts/{fence}/requests/{id}", node, s.relayResponse, "answer-request",
+				"Stream the response to a request", describeRelayResponse),
+			typed("POST /agent/v1/attempts/{fence}/uploads", node, s.requestUploads, "request-uploads",
+				"Get presigned URLs to upload files of an attempt", lenient),
+			typed("PUT /agent/v1/nodes/{id}", node, s.registerNode, "register-node",
+				"Register a node", lenient),
+			typed("GET /agent/v1/nodes/{id}/assignments", node, s.assignments, "get-assignments",
+				"Wait for the attempts that a node must run",
+				about("Responds as soon as the index differs from the given one, or after the wait. The node must stop every attempt that "+
+					"is not in the response.")),
+			typed("GET /agent/v1/nodes/{id}/challenge", public, s.challenge, "get-challenge",
+				"Get a challenge for a node to sign when it enrolls"),
+			typed("PUT /agent/v1/nodes/{id}/drain", node, s.drainOwnNode, "drain-own-node",
+				"Take a node out of service while its program is upgraded", lenient),
+			typed("POST /agent/v1/nodes/{id}/enrol", public, s.enrol, "enrol-node",
+				"Enroll a machine as a node, with its key and a join token", lenient,
+				about("A node that has enrolled before needs no token. It gets a new credential, which replaces the old one.")),
+			typed("POST /agent/v1/nodes/{id}/heartbeat", node, s.heartbeat, "heartbeat",
+				"Renew a node's lease", lenient),
+		),
+	)
 }

@@ -227,10 +227,9 @@ func New(c Config) (*Server, error) {
 	s.proxy = newLeaderProxy(s.Raft, s.Dial, s.PeerTLS, s.ForwardKey, s.Log)
 	s.api = humago.New(s.mux, s.apiConfig("Tunemesh"))
 	s.internal = humago.New(s.mux, s.apiConfig("Tunemesh, for agents and servers"))
-	s.routes()
-	s.snapshotRoutes()
-	s.backupRoutes()
-	s.planRoutes()
+	for _, r := range s.routes() {
+		r.register(s, r.operation)
+	}
 	s.describe()
 	if err := s.plainRoutes(); err != nil {
 		return nil, err

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/danielgtaylor/huma/v2"
-
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/accounts"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
@@ -19,21 +17,7 @@ const (
 	cookieName = "tunemesh_session"
 	markCookie = "tunemesh_device"
 	markTime   = 365 * 24 * time.Hour
-	tagAuth    = "Sign-in"
 )
-
-func (s *Server) sessionRoutes() {
-	add(s, auth.Public, op("POST", "/api/v1/auth/session", tagAuth, "sign-in", "Sign a browser in", func(o *huma.Operation) {
-		o.Description = "Sets a cookie that scripts cannot read. The session ends after 7 days, when it is signed out, when the user's password changes, or when the token that it was opened with is revoked."
-		o.DefaultStatus = http.StatusCreated
-		o.Errors = []int{http.StatusUnauthorized, http.StatusNotFound}
-	}), s.signIn)
-	add(s, api.RoleViewer, op("GET", "/api/v1/auth/session", tagAuth, "get-session", "Get who is signed in"), s.session)
-	add(s, api.RoleViewer, op("DELETE", "/api/v1/auth/session", tagAuth, "sign-out", "Sign a browser out"), s.signOut)
-	add(s, api.RoleViewer, op("POST", "/api/v1/auth/codes", tagAuth, "create-sign-in-code", "Create a code that signs one browser in as the caller", func(o *huma.Operation) {
-		o.DefaultStatus = http.StatusCreated
-	}), s.createSignInCode)
-}
 
 type signInIn struct {
 	Sender

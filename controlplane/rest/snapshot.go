@@ -38,31 +38,19 @@ const (
 	restoreTime = 2 * time.Minute
 )
 
-func snapshotOperation() huma.Operation {
-	return op("GET", "/api/v1/snapshot", tagServer, "save-snapshot", "Save the control plane's state", func(o *huma.Operation) {
-		o.Description = "Returns a consistent copy of the replicated state in one file: gzip-compressed JSON lines with a checksum. It does not contain objects or events. Keep it secret: it contains the key of the cluster's CA and the secrets of the servers."
-		o.Parameters = []*huma.Param{{Name: "stale", In: "query", Description: "save this server's own state, which may be outdated", Schema: &huma.Schema{Type: "string"}}}
-		o.Responses = map[string]*huma.Response{"200": {Description: "The file", Content: map[string]*huma.MediaType{"application/octet-stream": {Schema: &huma.Schema{Type: "string", Format: "binary"}}}}}
-	})
+func describeSnapshot(o *huma.Operation) {
+	o.Description = "Returns a consistent copy of the replicated state in one file: gzip-compressed JSON lines with a checksum. It does not contain objects or events. Keep it secret: it contains the key of the cluster's CA and the secrets of the servers."
+	o.Parameters = []*huma.Param{{Name: "stale", In: "query", Description: "save this server's own state, which may be outdated", Schema: &huma.Schema{Type: "string"}}}
+	o.Responses = map[string]*huma.Response{"200": {Description: "The file", Content: map[string]*huma.MediaType{"application/octet-stream": {Schema: &huma.Schema{Type: "string", Format: "binary"}}}}}
 }
 
-func restoreOperation() huma.Operation {
-	return op("POST", "/api/v1/snapshot/restore", tagServer, "restore-snapshot", "Restore the control plane's state from a snapshot", func(o *huma.Operation) {
-		o.Description = "The request body is a file from GET /api/v1/snapshot. It replaces the state, except for the servers, keys and tokens of this cluster. The tokens of the snapshot become valid again, unless they were revoked; ?preview=true lists them as an api.RestorePreview and changes nothing. If the cluster has jobs or datasets, this requires ?force=true."
-		o.Parameters = []*huma.Param{
-			{Name: "force", In: "query", Description: "true: discard the existing jobs and datasets", Schema: &huma.Schema{Type: "string"}},
-			{Name: "preview", In: "query", Description: "true: change nothing", Schema: &huma.Schema{Type: "string"}},
-		}
-		o.RequestBody = &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{"application/octet-stream": {Schema: &huma.Schema{Type: "string", Format: "binary"}}}}
-	})
-}
-
-func (s *Server) snapshotRoutes() {
-	if s.Snapshots == nil {
-		return
+func describeRestore(o *huma.Operation) {
+	o.Description = "The request body is a file from GET /api/v1/snapshot. It replaces the state, except for the servers, keys and tokens of this cluster. The tokens of the snapshot become valid again, unless they were revoked; ?preview=true lists them as an api.RestorePreview and changes nothing. If the cluster has jobs or datasets, this requires ?force=true."
+	o.Parameters = []*huma.Param{
+		{Name: "force", In: "query", Description: "true: discard the existing jobs and datasets", Schema: &huma.Schema{Type: "string"}},
+		{Name: "preview", In: "query", Description: "true: change nothing", Schema: &huma.Schema{Type: "string"}},
 	}
-	raw(s, api.RoleAdmin, snapshotOperation(), s.saveSnapshot)
-	raw(s, api.RoleAdmin, restoreOperation(), s.restoreSnapshot)
+	o.RequestBody = &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{"application/octet-stream": {Schema: &huma.Schema{Type: "string", Format: "binary"}}}}
 }
 
 func (s *Server) saveSnapshot(w http.ResponseWriter, r *http.Request) error {

@@ -15,11 +15,6 @@ import (
 	"github.com/tunemesh/tunemesh/internal/tracing"
 )
 
-func (s *Server) planRoutes() {
-	add(s, api.RoleUser, op("POST", "/api/v1/plans", tagJobs, "plan-job", "Plan a job without submitting it"), s.planJob)
-	add(s, api.RoleViewer, op("GET", "/api/v1/settings", tagJobs, "list-settings", "List the settings of a job's config"), s.listSettings)
-}
-
 // planner returns a planner that sees what a view has, and reads files from the caller's share of the readers.
 func (s *Server) planner(ctx context.Context, view state.View) planning.Planner {
 	return planning.Planner{View: view, Files: s.inspector(ctx), FillNode: s.Dispatch.FillNode, DefaultModel: s.DefaultModel,

@@ -5,27 +5,10 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/danielgtaylor/huma/v2"
-
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/accounts"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 )
-
-const tagTokens = "Tokens"
-
-func (s *Server) tokenRoutes() {
-	add(s, api.RoleViewer, op("POST", "/api/v1/tokens", tagTokens, "create-token", "Create a token", func(o *huma.Operation) {
-		o.Description = "Users create tokens for themselves, which never grant more than the user may do. Admins also create those of nodes, servers and programs. The response contains the token. It cannot be shown again, because the server keeps only its hash. Repeating the request with the same Idempotency-Key returns the same token, with status 200 instead of 201."
-		o.DefaultStatus = http.StatusCreated
-	}), s.createToken)
-	add(s, api.RoleViewer, op("GET", "/api/v1/tokens", tagTokens, "list-tokens", "List tokens, newest first", tokenOrder.sorts, func(o *huma.Operation) {
-		o.Description = "Admins see all tokens, others their own. A user's token sees itself and those that were made with it."
-	}), s.listTokens)
-	add(s, api.RoleViewer, op("DELETE", "/api/v1/tokens/{id}", tagTokens, "revoke-token", "Revoke a token", func(o *huma.Operation) {
-		o.Description = "What was made with the token ends too. The last admin token cannot be revoked as long as no admin account could sign in."
-	}), s.revokeToken)
-}
 
 type tokenIn struct {
 	Key           string `header:"Idempotency-Key" maxLength:"256" doc:"repeating a request with the same key returns the same token; a key cannot be reused with another body"`

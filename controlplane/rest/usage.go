@@ -5,25 +5,11 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/danielgtaylor/huma/v2"
-
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/catalog"
 	"github.com/tunemesh/tunemesh/controlplane/problem"
 	"github.com/tunemesh/tunemesh/controlplane/quota"
 )
-
-// usageRoutes registers what administrators look at: storage, the history of nodes and failures.
-func (s *Server) usageRoutes() {
-	add(s, api.RoleViewer, op("GET", "/api/v1/storage", tagServer, "get-storage", "Get the used space by kind of file", func(o *huma.Operation) {
-		o.Description = "Counts the files that the mesh knows of. Leftovers that can be removed are in /api/v1/garbage."
-	}), s.storage)
-	add(s, api.RoleViewer, op("GET", "/api/v1/nodes/{id}/attempts", tagNodes, "list-node-attempts", "List the attempts of a node, newest first"), s.nodeAttempts)
-	add(s, api.RoleViewer, op("GET", "/api/v1/nodes/{id}/load", tagNodes, "get-node-load", "Get the load of a node over time", func(o *huma.Operation) {
-		o.Description = "Has a sample per minute of the last day. Only the leader keeps them: after a change of the leader, they begin again. For longer periods, use Prometheus."
-	}), s.nodeLoad)
-	add(s, api.RoleViewer, op("GET", "/api/v1/failures", tagJobs, "list-failures", "List dead letters grouped by cause, the most frequent first"), s.failures)
-}
 
 // storage adds up the files by kind.
 func (s *Server) storage(ctx context.Context, in *readIn) (*listOut[api.StorageUse], error) {

@@ -2,35 +2,10 @@ package rest
 
 import (
 	"context"
-	"net/http"
-
-	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 )
-
-const tagUsers = "Users"
-
-func (s *Server) userRoutes() {
-	created := func(o *huma.Operation) { o.DefaultStatus = http.StatusCreated }
-	add(s, api.RoleAdmin, op("POST", "/api/v1/users", tagUsers, "create-user", "Create an account, or invite somebody", created, may(http.StatusNotFound), func(o *huma.Operation) {
-		o.Description = "Without a password, the response has an invitation: the code of a link with which its owner chooses one."
-	}), s.createUser)
-	add(s, api.RoleAdmin, op("GET", "/api/v1/users", tagUsers, "list-users", "List accounts", userOrder.sorts), s.listUsers)
-	add(s, api.RoleAdmin, op("GET", "/api/v1/users/{id}", tagUsers, "get-user", "Get an account, by id or e-mail address"), s.getUser)
-	add(s, api.RoleAdmin, op("PATCH", "/api/v1/users/{id}", tagUsers, "change-user", "Change or disable an account"), s.changeUser)
-	add(s, api.RoleAdmin, op("DELETE", "/api/v1/users/{id}", tagUsers, "delete-user", "Delete an account", func(o *huma.Operation) {
-		o.Description = "Its tokens and sessions end at once. What the user has created stays."
-	}), s.deleteUser)
-	add(s, api.RoleAdmin, op("POST", "/api/v1/users/{id}/invitation", tagUsers, "invite-user", "Make a link with which a user chooses a new password", created), s.inviteUser)
-	add(s, auth.Public, op("POST", "/api/v1/auth/invitation", tagAuth, "get-invitation", "Get who is invited", func(o *huma.Operation) {
-		o.Errors = []int{http.StatusUnauthorized}
-	}), s.getInvitation)
-	add(s, auth.Public, op("POST", "/api/v1/auth/invitation/accept", tagAuth, "accept-invitation", "Choose a password and sign a browser in", created, func(o *huma.Operation) {
-		o.Errors = []int{http.StatusUnauthorized}
-	}), s.acceptInvitation)
-}
 
 var userOrder = order[api.User]{id: func(u api.User) string { return u.ID }, usual: "email", by: map[string]func(api.User) string{
 	"created_at": func(u api.User) string { return when(u.CreatedAt) },
@@ -94,4 +69,21 @@ type acceptIn struct {
 func (s *Server) acceptInvitation(ctx context.Context, in *acceptIn) (*sessionOut, error) {
 	b, err := s.accounts.Accept(ctx, in.from, in.Origin, in.Body)
 	return s.withCookies(b, in.Origin), err
+}
+
+func (s *Server) profile(ctx context.Context, _ *struct{}) (*one[api.Profile], error) {
+	return respond(s.accounts.Profile(auth.Caller(ctx)))
+}
+
+type changeProfileIn struct {
+	Sender
+	Body api.ProfileChange
+}
+
+func (s *Server) changeProfile(ctx context.Context, in *changeProfileIn) (*one[api.User], error) {
+	return respond(s.accounts.ChangeProfile(ctx, auth.Caller(ctx), in.from, in.Body))
+}
+
+func (s *Server) endSession(ctx context.Context, in *idIn) (*done, error) {
+	return nil, s.accounts.EndSession(ctx, auth.Caller(ctx), in.ID)
 }

@@ -2,31 +2,11 @@ package rest
 
 import (
 	"context"
-	"net/http"
-
-	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/tunemesh/tunemesh/api"
 	"github.com/tunemesh/tunemesh/controlplane/auth"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
-
-const tagWorkspaces = "Workspaces"
-
-func (s *Server) workspaceRoutes() {
-	byAdmins := func(o *huma.Operation) { o.Description = "Only admins of the workspace or of the mesh can do this." }
-	add(s, api.RoleViewer, op("GET", "/api/v1/workspaces", tagWorkspaces, "list-workspaces", "List your workspaces, with what they use", workspaceOrder.sorts), s.listWorkspaces)
-	add(s, api.RoleViewer, op("GET", "/api/v1/workspaces/{name}", tagWorkspaces, "get-workspace", "Get a workspace with its members, its quota and what it uses"), s.getWorkspace)
-	add(s, api.RoleAdmin, op("POST", "/api/v1/workspaces", tagWorkspaces, "create-workspace", "Create a workspace", func(o *huma.Operation) {
-		o.DefaultStatus = http.StatusCreated
-	}), s.createWorkspace)
-	add(s, api.RoleAdmin, op("PATCH", "/api/v1/workspaces/{name}/quota", tagWorkspaces, "change-quota", "Change the quota of a workspace"), s.changeQuota)
-	add(s, api.RoleAdmin, op("DELETE", "/api/v1/workspaces/{name}", tagWorkspaces, "delete-workspace", "Delete an empty workspace", func(o *huma.Operation) {
-		o.Description = "Refused if the workspace has jobs, datasets or models. Revokes the tokens that are limited to it."
-	}), s.deleteWorkspace)
-	add(s, api.RoleUser, op("PUT", "/api/v1/workspaces/{name}/members/{user}", tagWorkspaces, "set-member", "Add a member to a workspace, or change the role", byAdmins), s.setMember)
-	add(s, api.RoleUser, op("DELETE", "/api/v1/workspaces/{name}/members/{user}", tagWorkspaces, "remove-member", "Remove a member from a workspace", byAdmins), s.removeMember)
-}
 
 var workspaceOrder = order[api.WorkspaceInfo]{id: func(w api.WorkspaceInfo) string { return w.Name }, usual: "name", by: map[string]func(api.WorkspaceInfo) string{
 	"created_at": func(w api.WorkspaceInfo) string { return when(w.CreatedAt) },
