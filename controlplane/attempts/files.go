@@ -43,7 +43,9 @@ func (s *Agents) Uploads(ctx context.Context, caller string, fence uint64, r api
 }
 
 // Part takes a step of the upload of an attempt's file in parts.
-func (s *Agents) Part(ctx context.Context, caller string, fence uint64, step api.MultipartStep, r api.MultipartRequest) (api.Multipart, error) {
+func (s *Agents) Part(
+	ctx context.Context, caller string, fence uint64, step api.MultipartStep, r api.MultipartRequest,
+) (api.Multipart, error) {
 	a, err := s.uploading(ctx, caller, fence, r.Checkpoint)
 	if err != nil {
 		return api.Multipart{}, err

@@ -20,7 +20,8 @@ func TestThinnedCurvesKeepTheirEndsAndExtremes(t *testing.T) {
 	c.Values[41_234], c.Values[77_777] = 50, -50 // a spike of one step each
 	for _, points := range []int{4, 5, 500, 9999} {
 		out := thin(c, points)
-		if len(out.Values) > points || len(out.Values) < points/2 || len(out.Steps) != len(out.Values) || len(out.Times) != len(out.Values) || len(out.Epochs) != len(out.Values) {
+		if len(out.Values) > points || len(out.Values) < points/2 ||
+			len(out.Steps) != len(out.Values) || len(out.Times) != len(out.Values) || len(out.Epochs) != len(out.Values) {
 			t.Errorf("%d points, want at most %d", len(out.Values), points)
 		}
 		if !slices.IsSorted(out.Steps) || out.Steps[0] != 1 || out.Steps[len(out.Steps)-1] != n {
@@ -52,6 +53,7 @@ func TestAModelsLossIsNoPointOfTheTrainingCurve(t *testing.T) {
 }
 
 func TestAFloodOfMetricsTakesLimitedMemory(t *testing.T) {
+	t.Parallel()
 	const events = 400_000
 	j := jobCurves{byKey: map[curveKey]*api.Curve{}}
 	for i := range events {
@@ -74,6 +76,7 @@ func TestAFloodOfMetricsTakesLimitedMemory(t *testing.T) {
 }
 
 func TestAFloodOfLongTextsLeavesTheCurveCache(t *testing.T) {
+	t.Parallel()
 	long := strings.Repeat("x", 60_000)
 	for name, event := range map[string]func(i int) api.Event{
 		"warnings": func(int) api.Event { return api.Event{ErrorCode: "X", Message: long} },

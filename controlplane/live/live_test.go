@@ -208,7 +208,8 @@ func TestLoadsAreAveragedByMinuteAndForgottenWithTheirNode(t *testing.T) {
 	}
 	l.Add("b", api.NodeLoad{}, began)
 	l.Forget("b")
-	if a, b := l.Since("a", time.Time{}), l.Since("b", time.Time{}); len(a) != 2 || a[0].CPUPercent != 20 || a[1].CPUPercent != 70 || b != nil {
+	a, b := l.Since("a", time.Time{}), l.Since("b", time.Time{})
+	if len(a) != 2 || a[0].CPUPercent != 20 || a[1].CPUPercent != 70 || b != nil {
 		t.Errorf("%+v and %+v", a, b)
 	}
 }

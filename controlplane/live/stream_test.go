@@ -21,7 +21,9 @@ import (
 func TestAStreamHasTheFormatOfServerSentEvents(t *testing.T) {
 	inMesh(t, 3, func(t *testing.T, m *mesh) {
 		resp := m.open(t, "/jobs/j?follow=false&type=log&level=info", map[string]string{"Last-Event-ID": "0"})
-		for name, want := range map[string]string{"Content-Type": "text/event-stream", "X-Accel-Buffering": "no", "Cache-Control": "no-cache, no-transform"} {
+		for name, want := range map[string]string{
+			"Content-Type": "text/event-stream", "X-Accel-Buffering": "no", "Cache-Control": "no-cache, no-transform",
+		} {
 			if got := resp.Header.Get(name); got != want {
 				t.Errorf("%s is %q, want %q", name, got, want)
 			}
@@ -114,16 +116,18 @@ func TestAReaderOfALostStreamIsReset(t *testing.T) {
 	inMesh(t, 10, func(t *testing.T, m *mesh) {
 		path := "/jobs/j?follow=false"
 		id := lastID(t, m.whole(t, path, nil))
-		if got := m.whole(t, path, map[string]string{"Last-Event-ID": id}); strings.Contains(got, "data: {\"seq\"") || strings.Contains(got, "event: reset") {
+		got := m.whole(t, path, map[string]string{"Last-Event-ID": id})
+		if strings.Contains(got, "data: {\"seq\"") || strings.Contains(got, "event: reset") {
 			t.Errorf("the same stream from its end: %q", got)
 		}
 		// The log has lost lines, so it refuses later ones as a gap.
 		if _, err := m.events.Append(t.Context(), job, "a9", 5, eventstest.Batch("a9", 5, 1)); err == nil {
 			t.Fatal("no hole")
 		}
-		for name, header := range map[string]map[string]string{"of the old generation": {"Last-Event-ID": id}, "of no event": {"Last-Event-ID": "9999"}} {
-			got := m.whole(t, path, header)
-			if !strings.HasPrefix(got, ":\n\nevent: reset\ndata: {\"reason\":") || strings.Count(got, "a1/") != 10 || !strings.Contains(got, "\nid: 1.") {
+		for name, id := range map[string]string{"of the old generation": id, "of no event": "9999"} {
+			got := m.whole(t, path, map[string]string{"Last-Event-ID": id})
+			if !strings.HasPrefix(got, ":\n\nevent: reset\ndata: {\"reason\":") || strings.Count(got, "a1/") != 10 ||
+				!strings.Contains(got, "\nid: 1.") {
 				t.Errorf("an id %s: %.400q", name, got)
 			}
 		}

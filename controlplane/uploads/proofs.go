@@ -45,7 +45,8 @@ func (s Models) verifyProofs(ctx context.Context, by Sender, model api.Model, m 
 			return s.Failed("cannot read the model's files", err)
 		}
 		if !hmac.Equal([]byte(want), []byte(m.Proofs[f.Name])) {
-			return problem.Field(fmt.Sprintf("files[%d].sha256", i), "is that of another model's file, but the proof that you have this file is wrong")
+			return problem.Field(fmt.Sprintf("files[%d].sha256", i),
+				"is that of another model's file, but the proof that you have this file is wrong")
 		}
 		proved[f.SHA256] = true
 	}

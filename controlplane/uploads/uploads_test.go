@@ -48,7 +48,8 @@ func (store) Get(context.Context, string, string) (io.ReadCloser, error) {
 var sum = strings.Repeat("a", 64)
 
 var files = []api.ModelFile{
-	{Name: "config.json", Size: 7, SHA256: sum}, {Name: "model.safetensors", Size: 7, SHA256: sum}, {Name: "tokenizer.json", Size: 7, SHA256: sum},
+	{Name: "config.json", Size: 7, SHA256: sum}, {Name: "model.safetensors", Size: 7, SHA256: sum},
+	{Name: "tokenizer.json", Size: 7, SHA256: sum},
 }
 
 // newModels returns a mesh whose workspace small may store 100 bytes.
