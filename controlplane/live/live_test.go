@@ -166,6 +166,8 @@ func TestTheFeedHasNothingOfOtherWorkspacesAndEndsWithTheAccess(t *testing.T) {
 			time.AfterFunc(time.Second, func() {
 				m.addSecrets("secret_new")
 				m.state.Submit("", "mine")
+			})
+			time.AfterFunc(2*time.Second, func() {
 				m.Progress.Observe([]api.Event{{JobID: "secret_new", Type: api.EventMetric}, {JobID: "mine", Type: api.EventMetric}})
 			})
 			time.AfterFunc(time.Minute, func() { m.revoked.Store(true); m.state.Submit("", "too_late") })
