@@ -7,7 +7,7 @@
   gather_facts: false
   roles: [tunemesh]
   tasks:
-    - name: Ask who leads
+    - name: Find the leader
       ansible.builtin.import_role:
         name: tunemesh_server
         tasks_from: peers.yml

@@ -110,7 +110,7 @@ type Backup struct {
 	Name    string    `json:"name" example:"20261222T020000Z"`
 	TakenAt time.Time `json:"taken_at"`
 	Bytes   int64     `json:"bytes"`
-	Places  []string  `json:"places" doc:"where it is stored: bucket, folder or both"`
+	Places  []string  `json:"places" doc:"its destinations: bucket, folder or both"`
 }
 
 // Destinations of a backup.

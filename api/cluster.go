@@ -252,7 +252,7 @@ type EnrolRequest struct {
 	Signature []byte `json:"signature" doc:"signature of the node id and the challenge, as EnrolMessage combines them"`
 }
 
-// EnrolMessage returns the message that a node signs when it enrols.
+// EnrolMessage returns the message that a node signs when it enrolls.
 func EnrolMessage(nodeID, challenge string) []byte {
 	return []byte("tunemesh enrol 1\n" + nodeID + "\n" + challenge + "\n")
 }

@@ -75,7 +75,7 @@ func (t ProblemType) Name() string { return strings.TrimPrefix(t.Type, problems)
 var ProblemTypes = []ProblemType{
 	{ProblemMalformed, 400, "The request cannot be read, for example because its body is not JSON. Correct the program."},
 	{ProblemUnauthorized, 401, "The token is missing, wrong, expired or revoked. Get a new one."},
-	{ProblemChallenge, 401, "A node answered an old challenge. Only agents get this; they request a new one."},
+	{ProblemChallenge, 401, "A node signed an old challenge. Only agents get this; they request a new one."},
 	{ProblemForbidden, 403, "The token is valid, but its role does not allow this, or the thing belongs to somebody else."},
 	{ProblemQuota, 403, "The workspace has used up its quota. The detail says what is used and what is allowed, the hint who can raise it."},
 	{ProblemNotFound, 404, "The path or the thing does not exist, or no longer exists."},

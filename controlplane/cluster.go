@@ -151,7 +151,7 @@ func (c *cluster) Join(ctx context.Context, r api.JoinRequest) error {
 			return err
 		}
 		if m.ID == r.ID {
-			c.s.config.Log.Info("a server has a new address", "server", r.Name, "from", m.Address, "to", r.RaftAddress)
+			c.s.config.Log.Info("a server has a new address", "name", r.Name, "from", m.Address, "to", r.RaftAddress)
 			return c.s.raft.AddNonvoter(ctx, row) // this keeps a voter a voter
 		}
 	}

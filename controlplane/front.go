@@ -74,7 +74,7 @@ func (p *sharedPort) handshake(c *tls.Conn) {
 	ctx, cancel := context.WithTimeout(p.life, handshakeTimeout)
 	defer cancel()
 	if err := c.HandshakeContext(ctx); err != nil {
-		p.log.Debug("TLS handshake failed", "remote", c.RemoteAddr().String(), "error", err)
+		p.log.Debug("TLS handshake failed", "address", c.RemoteAddr().String(), "error", err)
 		_ = c.Close()
 		return
 	}

@@ -75,7 +75,7 @@ func (s *Server) openObjects(ctx context.Context) error {
 		return fmt.Errorf("controlplane: the object store at %s refuses access: %w (check the keys and their permission to create and use buckets)", target.Endpoint, err)
 	case err != nil:
 		s.store.set(err.Error())
-		s.config.Log.Warn("the object store cannot be used; the server starts anyway, but jobs wait", "endpoint", target.Endpoint, "error", err)
+		s.config.Log.Warn("the object store cannot be used; the server starts anyway, but jobs wait", "url", target.Endpoint, "error", err)
 	}
 	s.background(func(life context.Context) { s.watchObjects(life, err == nil) })
 	return nil

@@ -157,7 +157,7 @@ func (a *Agent) freeUser(as api.Assignment) int {
 		return 0
 	}
 	if why := engineClosed(a.cfg.Dir, as.Devices.Engine); why != nil && a.isolation.landlock {
-		a.cfg.Logger.Warn("a stage runs as the agent's user, because others cannot reach its engine: install it with tunemesh engine install --data-dir", "job", as.JobID, "stage", as.Stage.Name, "why", why, "data_dir", a.cfg.Dir)
+		a.cfg.Logger.Warn("a stage runs as the agent's user, because others cannot reach its engine: install it with tunemesh engine install --data-dir", "job", as.JobID, "stage", as.Stage.Name, "reason", why, "dir", a.cfg.Dir)
 		return 0
 	}
 	busy := sandbox.BusyUsers()

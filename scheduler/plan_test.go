@@ -79,7 +79,7 @@ func TestWhereStagesGo(t *testing.T) {
 		{"two training runs do not share a CPU", []scheduler.Node{box("n1", 8)},
 			[]scheduler.Request{want("a", "training", train), want("b", "training", train)},
 			[]string{"a@n1"}},
-		{"a light stage runs beside a training", []scheduler.Node{box("n1", 1)},
+		{"a light stage runs beside a training run", []scheduler.Node{box("n1", 1)},
 			[]scheduler.Request{want("a", "training", train), want("b", "custom", light)},
 			[]string{"a@n1", "b@n1"}},
 		{"nor do a training run and an evaluation", []scheduler.Node{box("n1", 8)},

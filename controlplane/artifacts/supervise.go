@@ -36,7 +36,7 @@ func (e *Embedded) supervise(ctx context.Context) {
 		if time.Since(began) > healthyAfter {
 			pause = restartFirst
 		}
-		e.log.Warn("embedded object store exited; restarting it", "error", err, "wait", pause)
+		e.log.Warn("embedded object store exited; restarting it", "error", err, "retry_in", pause)
 		if wait.Sleep(ctx, pause) != nil {
 			return
 		}

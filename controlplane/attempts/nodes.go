@@ -35,7 +35,7 @@ func (s *Agents) Register(ctx context.Context, caller, id string, r api.Registra
 	}
 	if target := r.Capability.MetricsAddr; target != "" && !mayScrape(target, from) {
 		s.c.Log.Warn("Prometheus is not told of a node's metrics, because their address is not the one that the node connects from",
-			"node", id, "metrics", fmt.Sprintf("%.100s", target), "from", from.String())
+			"node", id, "metrics", fmt.Sprintf("%.100s", target), "address", from.String())
 		r.Capability.MetricsAddr = ""
 	}
 	node := api.Node{

@@ -36,7 +36,7 @@ func (d *Dispatcher) Polling(nodeID string) <-chan struct{} {
 	return d.polls[nodeID]
 }
 
-// ask starts the time in which a node must answer, and reports whether it did.
+// ask starts the time in which a node must respond, and reports whether it did.
 func (t *term) ask(nodeID string) bool {
 	now := t.config.Clock()
 	t.mu.Lock()
@@ -52,7 +52,7 @@ func (t *term) ask(nodeID string) bool {
 	return true
 }
 
-// polled takes a poll as a node's answer. It does not extend the lease: only heartbeats do.
+// polled takes a poll as a node's response. It does not extend the lease: only heartbeats do.
 func (t *term) polled(nodeID string) {
 	now := t.config.Clock()
 	t.mu.Lock()

@@ -104,7 +104,7 @@ func (c *Collector) expire(ctx context.Context, e expired, by string) (bool, err
 	}
 	_, err := c.Raft.Apply(ctx, command)
 	if errors.Is(err, state.ErrConflict) || errors.Is(err, state.ErrNotFound) {
-		c.Log.Info("keeping something although it is old", "kind", e.kind, "id", e.id, "error", err)
+		c.Log.Info("cannot delete an expired item; keeping it", "kind", e.kind, "id", e.id, "error", err)
 		return false, nil
 	}
 	return err == nil, err

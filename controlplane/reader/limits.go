@@ -22,7 +22,7 @@ type Limits struct {
 }
 
 const (
-	// maxResult limits a reader's answer in bytes, because the server holds it in memory.
+	// maxResult limits a reader's result in bytes, because the server holds it in memory.
 	maxResult = 32 * mib
 	// maxModelFile limits each file of a model in bytes. No tokenizer may be larger.
 	maxModelFile = 256 * mib

@@ -111,7 +111,7 @@ func (p *Pool) Preview(ctx context.Context, who Asker, data File, model Model, o
 		return data.copyTo(ctx, filepath.Join(dir, dataFile))
 	})
 	if err == nil && out.Preview == nil {
-		err = errors.New("reader: the answer has no preview")
+		err = errors.New("reader: the result has no preview")
 	}
 	return out.Preview, out.Advice, err
 }

@@ -53,7 +53,7 @@ func (c Config) runChild(asked context.Context, files string, r request) (result
 	case err == nil:
 		var out result
 		if err := json.Unmarshal(stdout.data, &out); err != nil {
-			return result{}, fmt.Errorf("the answer of a reader: %w", err)
+			return result{}, fmt.Errorf("the result of a reader: %w", err)
 		}
 		if out.Err != nil {
 			return result{}, out.Err

@@ -52,7 +52,7 @@ type request struct {
 	Options
 }
 
-// result is a reader's answer.
+// result is what a reader returns.
 type result struct {
 	Preview *contract.Preview `json:",omitempty"`
 	Advice  api.TaskAdvice

@@ -100,7 +100,7 @@ func (s *Server) identified(next http.Handler) http.Handler {
 					// several servers would never find them equal.
 					s.Audit.RecordSoon(event)
 				} else if err := s.Audit.Record(r.Context(), event); err != nil {
-					s.Log.Warn("the audit log gets an entry later, because the leader cannot be reached", "action", e.Action, "by", e.Name, "error", err)
+					s.Log.Warn("cannot reach the leader; the audit entry will be written later", "action", e.Action, "user", e.Name, "error", err)
 					s.Audit.RecordSoon(event)
 				}
 			}

@@ -12,7 +12,7 @@ import (
 // Cluster manages the servers of the control plane. Peers, Join, Admit, Remove and Transfer
 // work only on the leader.
 type Cluster interface {
-	// Hello answers the hello of another server.
+	// Hello responds to the hello of another server.
 	Hello(api.ServerHello) api.HelloReply
 	// Agree refuses a request to bootstrap a cluster, because this server already has one.
 	Agree(api.BootstrapRequest) error

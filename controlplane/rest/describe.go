@@ -68,7 +68,7 @@ func (s *Server) describe() {
 				}
 				pattern := o.Method + " " + route
 				describeSorts(o)
-				s.describeAnswers(o, s.rules[pattern], problems)
+				s.describeResponses(o, s.rules[pattern], problems)
 				if a == s.api {
 					s.queries[pattern] = queryNames(o)
 					refuseUnknownFields(schemas, o)
@@ -90,8 +90,8 @@ func (s *Server) describe() {
 	}
 }
 
-// describeAnswers adds every status that a route may answer.
-func (s *Server) describeAnswers(o *huma.Operation, need api.Role, problems *huma.MediaType) {
+// describeResponses adds every status that a route may return.
+func (s *Server) describeResponses(o *huma.Operation, need api.Role, problems *huma.MediaType) {
 	if o.Responses == nil {
 		o.Responses = map[string]*huma.Response{}
 	}

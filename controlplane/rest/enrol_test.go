@@ -105,11 +105,11 @@ func TestANodeIsIdentifiedByItsKeyAndActsOnlyForItself(t *testing.T) {
 		t.Errorf("a node ends the drain of an admin: %v", err)
 	}
 
-	// The same machine enrols again with a new name and without a token. It remains the same
+	// The same machine enrolls again with a new name and without a token. It remains the same
 	// node and gets a new credential.
 	again, err := a.enrol(t, m, "", "ws-renamed")
 	if err != nil || again.Credential == first.Credential {
-		t.Fatalf("a known key enrols again: %v", err)
+		t.Fatalf("a known key enrolls again: %v", err)
 	}
 	if err := second(m.with(first.Credential).Heartbeat(t.Context(), a.id, api.Heartbeat{})); status(err) != http.StatusUnauthorized {
 		t.Errorf("the credential before: %v", err)

@@ -88,7 +88,7 @@ func versioned(path string) bool {
 }
 
 // toLeader forwards requests of the API to the leader, except reads with ?stale, the routes that
-// every server handles itself, and what read replicas answer. A request is forwarded at most once.
+// every server handles itself, and what read replicas serve. A request is forwarded at most once.
 func (s *Server) toLeader(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !versioned(r.URL.Path) {

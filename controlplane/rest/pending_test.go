@@ -128,9 +128,9 @@ func (m *mesh) targets(t *testing.T) map[string]bool {
 	return out
 }
 
-// Anybody who reached the port could fill the disks of all servers: each refused enrolment became
+// Anybody who reached the port could fill the disks of all servers: each refused enrollment became
 // an entry in the Raft log.
-func TestRefusedEnrolmentsWriteNothingToTheLog(t *testing.T) {
+func TestRefusedEnrollmentsWriteNothingToTheLog(t *testing.T) {
 	m := newMesh(t)
 	used := m.newToken(t, api.TokenRequest{Role: api.RoleNode, MaxUses: 1}).Token
 	if _, err := newMachine(t).enrol(t, m, used, "ws"); err != nil {
@@ -143,6 +143,6 @@ func TestRefusedEnrolmentsWriteNothingToTheLog(t *testing.T) {
 		}
 	}
 	if after := m.node.Store().Index(); after != before {
-		t.Errorf("refused enrolments wrote %d entries", after-before)
+		t.Errorf("refused enrollments wrote %d entries", after-before)
 	}
 }

@@ -31,7 +31,7 @@ func (s *Server) asProblem(err error) error {
 		return nil
 	case errors.As(err, &done):
 		return err
-	case errors.As(err, &given): // the leader's answer to a read replica
+	case errors.As(err, &given): // the leader's response to a read replica
 		return &problem.Error{Problem: *given}
 	case errors.Is(err, state.ErrStaleFence):
 		return problem.StaleFence(err.Error())

@@ -13,16 +13,16 @@ import (
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
-// A read replica answers most reads, uploads and streams itself. Before each, it asks the leader for the
-// newest index and waits until it has applied it, so its answers are as new as the leader's. Everything
+// A read replica serves most reads, uploads and streams itself. Before each, it asks the leader for the
+// newest index and waits until it has applied it, so its responses are as new as the leader's. Everything
 // else goes to the leader.
 
-// Leader answers what a read replica cannot know itself.
+// Leader provides what a read replica cannot know itself.
 type Leader interface {
 	Memory(ctx context.Context) (api.LeaderMemory, error)
 }
 
-// ownAnswers are the requests that a read replica answers itself. They need only the replicated state,
+// ownAnswers are the requests that a read replica serves itself. They need only the replicated state,
 // the object store, and what live.Mirror knows. Streams with events also need a shared event log.
 var ownAnswers = []string{
 	"POST /api/v1/datasets", "GET /api/v1/datasets", "GET /api/v1/datasets/{id}", "GET /api/v1/datasets/{id}/file",

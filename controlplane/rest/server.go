@@ -74,7 +74,7 @@ type Config struct {
 	Garbage Garbage
 	// PeerTLS secures requests that are forwarded to the leader. The default is plain HTTP.
 	PeerTLS *tls.Config
-	// Leader answers what only the leader knows. It makes this server a read replica; see replica.go.
+	// Leader provides what only the leader knows. It makes this server a read replica; see replica.go.
 	Leader Leader
 	// SharedEvents tells a read replica that it has the same event log as the leader.
 	SharedEvents bool

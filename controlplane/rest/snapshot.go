@@ -88,7 +88,7 @@ func (s *Server) restoreSnapshot(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), restoreTime)
 	defer cancel()
-	s.Log.Warn("restoring the state from a snapshot", "by", auth.Caller(r.Context()).Name, "index", in.Header().Index, "force", force)
+	s.Log.Warn("restoring the state from a snapshot", "user", auth.Caller(r.Context()).Name, "index", in.Header().Index, "force", force)
 	// Restore reads the whole snapshot and its checksum before it replaces the state.
 	if err := s.Snapshots.Restore(ctx, in); err != nil {
 		if errors.Is(err, snapshot.ErrDamaged) || errors.Is(err, snapshot.ErrFormat) {

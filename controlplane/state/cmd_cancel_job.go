@@ -7,8 +7,8 @@ import (
 )
 
 // CancelJob cancels all unfinished stages and attempts of a job at once: agents
-// see the attempts vanish from their desired set. Cancelling a cancelled job
-// succeeds; cancelling a succeeded or failed job is a conflict.
+// see the attempts vanish from their desired set. Canceling a cancelled job
+// succeeds; canceling a succeeded or failed job is a conflict.
 type CancelJob struct {
 	JobID  string    `json:"job_id"`
 	By     string    `json:"by,omitempty"`

@@ -390,7 +390,7 @@ func TestIndependentBranchesContinueAfterAFailure(t *testing.T) {
 	m.want("j", "running: a=ready b=pending x=succeeded y=succeeded")
 }
 
-func TestCancellingEndsAllStagesAtOnceAndNotifiesTheAgent(t *testing.T) {
+func TestCancelingEndsAllStagesAtOnceAndNotifiesTheAgent(t *testing.T) {
 	m := newMesh(t)
 	m.node("n1", 4)
 	m.job("j", chain("a", "b"))

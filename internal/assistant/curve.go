@@ -85,7 +85,7 @@ func (c curve) settled() bool {
 }
 
 // peak returns the index at which the curve was highest, if it rose clearly above its first value and then
-// fell, or -1. That is how a run with too high a learning rate begins.
+// fell, or -1. That is how a training run with too high a learning rate begins.
 func (c curve) peak(first float64) int {
 	if len(c.points) < enoughPoints {
 		return -1
@@ -124,7 +124,7 @@ func (c curve) rough() float64 {
 	return median(steps)
 }
 
-// spikes returns the points that are far above their neighbors, which are as usual.
+// spikes returns the points that are far above their neighbors, which are normal.
 func (c curve) spikes() (out []api.MetricPoint) {
 	const around = 6
 	for i, p := range c.points {

@@ -240,7 +240,7 @@ func moment(p api.MetricPoint) string {
 	return fmt.Sprintf("at step %d", p.Step)
 }
 
-// compare tells how the run did compared with an earlier one.
+// compare tells how the training run did compared with an earlier one.
 func (r Run) compare(eval curve, before *Run) (api.AdviceFinding, bool) {
 	if before == nil || len(before.EvalLoss) < 2 || len(eval.points) < 2 {
 		return api.AdviceFinding{}, false

@@ -42,7 +42,7 @@ const (
 )
 
 // Suggest chooses the settings that depend on the amount of data and on earlier jobs. The others are
-// chosen when the run is planned, from the model and the node. fixed are the user's own.
+// chosen when the job is planned, from the model and the node. fixed are the user's own.
 func Suggest(d Data, earlier []Earlier, fixed contract.Config) []api.AdviceFinding {
 	var out []api.AdviceFinding
 	epochs, rank, rule := contract.DefaultEpochs, defaultRank, "usual_data"

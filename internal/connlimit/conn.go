@@ -30,7 +30,7 @@ func (c *conn) Close() error {
 	return c.Conn.Close()
 }
 
-// CloseWrite lets an HTTP server deliver its answer to a client that is still sending.
+// CloseWrite lets an HTTP server deliver its response to a client that is still sending.
 func (c *conn) CloseWrite() error {
 	if tcp, ok := c.Conn.(*net.TCPConn); ok {
 		return tcp.CloseWrite()

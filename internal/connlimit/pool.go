@@ -97,7 +97,7 @@ func (p *Pool) move(c *conn, to *groups, key string) (excess *conn) {
 	if now := time.Now(); now.Sub(p.warned) > time.Minute {
 		p.warned = now
 		p.log.Warn("too many connections; closing the oldest of whoever has the most",
-			"of", excess.key, "idle", p.idle.total, "busy", p.busy.total)
+			"client", excess.key, "idle", p.idle.total, "busy", p.busy.total)
 	}
 	excess.leave()
 	return excess

@@ -69,7 +69,7 @@ func count(p Point) int {
 	return reached.times[p]
 }
 
-// Environment returns the variables that a child process needs to carry out the same orders and to
+// Environment returns the variables that a child process needs to inherit the enabled failpoints and to
 // report data races like its parent.
 func Environment() []string {
 	var env []string

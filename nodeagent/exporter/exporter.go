@@ -39,7 +39,7 @@ func Listen(addr string) (net.Listener, error) {
 	return connlimit.New(connlimit.Limits{Idle: 64, IdlePerAddress: 16}, slog.Default()).Listen(l), nil
 }
 
-// Serve answers GET /metrics with the metrics at the time of each request.
+// Serve responds to GET /metrics with the metrics at the time of each request.
 func Serve(l net.Listener, v Version, figures func() nodeagent.Figures) (*Exporter, error) {
 	registry := prometheus.NewRegistry()
 	build := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "tunemesh_build_info", Help: "Always 1; the labels describe the running program."}, []string{"version", "commit", "go"})

@@ -25,7 +25,7 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/stage/validation"
 )
 
-// recipe is a training whose curve shows a certain reading, because its data or its settings were
+// recipe is a training run whose curve shows a certain reading, because its data or its settings were
 // made so.
 type recipe struct {
 	reading string // what the curve shows
@@ -38,7 +38,7 @@ type recipe struct {
 	config  string // of the stage training
 }
 
-// recipes lists the trainings. The same causes appear with other data and other settings.
+// recipes lists the training runs. The same causes appear with other data and other settings.
 func recipes() []recipe {
 	var all []recipe
 	add := func(reading, cause, task string, rows int, wrong float64, garbage int, config string) {

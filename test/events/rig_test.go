@@ -267,7 +267,7 @@ func (c *cluster) client(role api.Role) *client.Client {
 	return client.New(client.Config{Servers: urls, Token: c.tokens[role], HTTP: &http.Client{Transport: t}})
 }
 
-// credential enrols the agent of a folder once and returns its credential.
+// credential enrolls the agent of a folder once and returns its credential.
 func (c *cluster) credential(dir string) {
 	c.t.Helper()
 	if c.tokens[api.RoleNode] != "" {

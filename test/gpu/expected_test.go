@@ -187,7 +187,7 @@ func write(t *testing.T, e expected) {
 	}
 }
 
-// planned returns the memory that the plan estimates for the trainings of proof.py.
+// planned returns the memory that the plan estimates for the training runs of proof.py.
 func planned(t *testing.T) map[string]int64 {
 	out := map[string]int64{}
 	for _, c := range []struct {

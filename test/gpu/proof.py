@@ -218,7 +218,7 @@ def used_by(name: str, model: Path, precision: str) -> Answer:
 
 
 def resume(scratch: Path) -> Answer:
-    """A training that is killed must continue to the same losses."""
+    """A training run that is killed must continue to the same losses."""
     from tunemesh_peft import checkpoint
 
     whole = losses(tiny("auto"), 0, 12)

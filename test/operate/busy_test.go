@@ -51,7 +51,7 @@ func eventsLag(l *lab) map[string][]string {
 	return map[string][]string{"REDIS": {"redis.lab"}, "PROGRAM": {l.scans("[r]edis-server", 80*time.Second, time.Minute, "redis.lab")}}
 }
 
-// trainingStalls leaves a tenth of the time to a training that has run long enough to know its usual
+// trainingStalls leaves a tenth of the time to a training run that has lasted long enough to know its usual
 // speed.
 func trainingStalls(l *lab) map[string][]string {
 	job := l.submit(" --set training.max_steps=5000")

@@ -60,7 +60,7 @@ func floods(alert string) fault {
 	}}
 }
 
-// diverges is a fault of a training with a learning rate that is much too high.
+// diverges is a fault of a training run with a learning rate that is much too high.
 func diverges(alert, dataset, settings string) fault {
 	return fault{alert: alert, how: "a learning rate of 1", slow: true, causes: func(l *lab) map[string][]string {
 		l.t.Cleanup(func() { // nobody waits for the repeated training
@@ -71,7 +71,7 @@ func diverges(alert, dataset, settings string) fault {
 }
 
 var faults = []fault{
-	// These need an idle node, or one that is always as fast. So they come before the trainings.
+	// These need an idle node, or one that is always as fast. So they come before the training runs.
 	{"TunemeshGPUHot", "a blocked fan, with a stand-in for the GPU", fanBlocked, false},
 	{"TunemeshTrainingStalled", "a virus scanner on the node", trainingStalls, false},
 	// The rate rises slowly, so the loss falls before it explodes.

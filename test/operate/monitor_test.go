@@ -49,7 +49,7 @@ type alert struct{ Labels, Annotations map[string]string }
 func (l *lab) alerts() (list []alert) {
 	out, err := l.try("amtool alert query --active --inhibited --output json --alertmanager.url http://monitor:9093")
 	if err != nil {
-		return []alert{{Annotations: map[string]string{"summary": "Alertmanager does not answer: " + err.Error()}}}
+		return []alert{{Annotations: map[string]string{"summary": "Alertmanager does not respond: " + err.Error()}}}
 	}
 	l.must(json.Unmarshal([]byte(out), &list))
 	return list

@@ -15,7 +15,7 @@ import (
 
 const (
 	keys = "TUNEMESH_S3_ACCESS_KEY=operate\nTUNEMESH_S3_SECRET_KEY=operate-operate-operate\n"
-	// short is a training of seconds.
+	// short is a training run that takes seconds.
 	short = " --set training.max_steps=10 --set training.checkpoint_steps=5 --set evaluation.max_samples=10"
 )
 

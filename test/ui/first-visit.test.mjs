@@ -51,9 +51,9 @@ test("from the link to a tuned model", { timeout: 15 * minute }, async () => {
   await accessible(page, "a live job");
   const before = await steps();
   await mesh.kill();
-  await page.getByText("The server does not answer.").waitFor();
+  await page.getByText("The server does not respond.").waitFor();
   await mesh.run();
-  await page.getByText("The server does not answer.").waitFor({ state: "hidden" });
+  await page.getByText("The server does not respond.").waitFor({ state: "hidden" });
 
   await page.getByRole("heading", { name: /^Base and tuned model/ }).waitFor({ timeout: 10 * minute });
   await page.getByRole("heading", { name: "Sample answers" }).waitFor();

@@ -40,7 +40,7 @@ test("from a file to an answer without a mouse", { timeout: 10 * minute }, async
   await page.getByText(/ tokens? in /).nth(1).waitFor();
 });
 
-test("cancelling a job without a mouse", { timeout: 5 * minute }, async () => {
+test("canceling a job without a mouse", { timeout: 5 * minute }, async () => {
   const { id } = await mesh.post("/datasets?name=mistake.csv", "text,label\na,b\n");
   await mesh.post("/jobs", { name: "started by mistake", dataset_id: id, pipeline: { stages: [{ name: "wait", command: ["sleep", "900"] }] } });
   await page.goto(new URL("/", mesh.link).href);

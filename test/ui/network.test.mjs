@@ -18,9 +18,9 @@ test("a lost network", { timeout: 180_000 }, async () => {
   await page.getByRole("link", { name: "before" }).waitFor();
 
   await context.setOffline(true);
-  await page.getByText("The server does not answer.").waitFor();
+  await page.getByText("The server does not respond.").waitFor();
   await start("while it was away");
   await context.setOffline(false);
   await page.getByRole("link", { name: "while it was away" }).waitFor();
-  await page.getByText("The server does not answer.").waitFor({ state: "hidden" });
+  await page.getByText("The server does not respond.").waitFor({ state: "hidden" });
 });

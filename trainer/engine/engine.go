@@ -38,7 +38,7 @@ type Engine interface {
 	// Losses returns the loss of each sequence of a batch, summed over its targets, in nats, without a
 	// gradient. Weights only tell which tokens are targets.
 	Losses(batch []model.Sequence) ([]float64, error)
-	// SaveState writes the trained tensors and OptimizerFile to dir as they are now, so that a training
+	// SaveState writes the trained tensors and OptimizerFile to dir as they are now, so that a training run
 	// run continued from them gives the same bits. An engine may finish the files in the background:
 	// written waits for them. It must return before the next SaveState, LoadState or Close.
 	SaveState(dir string) (written func() error, err error)

@@ -114,7 +114,7 @@ func Open(ctx context.Context, c Config) (*Log, error) {
 	l.client, l.tails = clients(t, c.Followed)
 	l.life, l.end = context.WithCancel(context.Background())
 	if err := l.check(ctx); err != nil && c.AllowRefusal {
-		c.Log.Error("the event store refuses access; live events are missing until this is repaired", "store", l.where, "error", err)
+		c.Log.Error("the event store refuses access; live events are missing until this is fixed", "store", l.where, "error", err)
 	} else if err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
@@ -161,12 +161,12 @@ func (l *Log) check(ctx context.Context) error {
 		got, err := l.client.ConfigGet(ctx, name).Result()
 		for _, b := range bad {
 			if err == nil && got[name] == b {
-				l.config.Log.Warn("Redis may lose acknowledged events when it crashes; agents will send them again", "store", l.where, "setting", name, "is", b)
+				l.config.Log.Warn("Redis may lose acknowledged events when it crashes; agents will send them again", "store", l.where, "setting", name, "value", b)
 			}
 		}
 	}
 	if got, err := l.client.ConfigGet(ctx, "maxmemory-policy").Result(); err == nil && strings.HasPrefix(got["maxmemory-policy"], "allkeys") {
-		l.config.Log.Warn("Redis deletes events when its memory is full; set maxmemory-policy noeviction", "store", l.where, "is", got["maxmemory-policy"])
+		l.config.Log.Warn("Redis deletes events when its memory is full; set maxmemory-policy noeviction", "store", l.where, "value", got["maxmemory-policy"])
 	}
 	return nil
 }

@@ -130,10 +130,10 @@ function render(doc) {
 }
 
 fetch("/docs/start.py")
-  .then((answer) => answer.text())
+  .then((response) => response.text())
   .then((text) => { document.getElementById("start").textContent = text; });
 
 fetch("/openapi.json")
-  .then((answer) => answer.json())
+  .then((response) => response.json())
   .then(render)
   .catch((failure) => { document.getElementById("about").textContent = "Cannot load the API description: " + failure; });

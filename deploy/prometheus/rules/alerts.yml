@@ -8,7 +8,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "The server {{ $labels.instance }} does not answer"
+          summary: "The server {{ $labels.instance }} does not respond"
           description: "The others continue while most of them run."
           runbook_url: https://github.com/tunemesh/tunemesh/blob/main/docs/runbook.md#server-down
       - alert: TunemeshLeaderMissing

@@ -19,7 +19,7 @@ tests:
         instance: a
         severity: warning
       exp_annotations:
-        summary: The server a does not answer
+        summary: The server a does not respond
         description: The others continue while most of them run.
         runbook_url: https://github.com/tunemesh/tunemesh/blob/main/docs/runbook.md#server-down
   - eval_time: 2m
@@ -63,7 +63,7 @@ tests:
   alert_rule_test:
   - eval_time: 5m
     alertname: TunemeshLeaderMissing
-- name: 'TunemeshLeaderMissing: fires when no server answers'
+- name: 'TunemeshLeaderMissing: fires when no server responds'
   interval: 15s
   input_series:
   - series: up

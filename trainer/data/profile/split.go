@@ -12,7 +12,7 @@ const (
 	SplitTest       = "test"
 )
 
-// splitColumns are names of columns that divide the rows into a training, a validation and a test set.
+// splitColumns are names of columns that divide the rows into training, validation and test sets.
 var splitColumns = []string{"split", "subset", "partition"}
 
 // SplitOf returns the split that a value of such a column names, or "". A row without a value is

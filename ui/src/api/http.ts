@@ -3,13 +3,13 @@ import type { paths } from "./schema.d.ts";
 
 /** An error as the server describes it: what happened, and what to do next. */
 export class Problem extends Error {
-  readonly status: number; // 0: no answer
+  readonly status: number; // 0: no response
   readonly title: string;
   readonly hint: string;
   readonly fields: { field: string; message: string }[];
 
   constructor(status: number, body: { title?: string; detail?: string; hint?: string; errors?: { field: string; message: string }[] | null }) {
-    super(body.detail || body.title || `The server answered with status ${status}.`);
+    super(body.detail || body.title || `The server responded with status ${status}.`);
     this.status = status;
     this.title = body.title ?? "";
     this.hint = body.hint ?? "";
@@ -22,7 +22,7 @@ export class Problem extends Error {
   }
 }
 
-export const noAnswer = () => new Problem(0, { detail: "The server does not answer.", hint: "Check that tunemesh runs and that you are online. This page keeps trying." });
+export const noAnswer = () => new Problem(0, { detail: "The server does not respond.", hint: "Check that tunemesh runs and that you are online. This page keeps trying." });
 
 /** Reads the problem document of a response that is not a success. */
 export async function problemOf(response: Response): Promise<Problem> {

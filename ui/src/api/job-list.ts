@@ -11,7 +11,7 @@ export interface JobFilter {
 // The stream of changes keeps a list of jobs exact, so that it is loaded only once: with 10,000 jobs,
 // loading it again takes 100 requests.
 
-/** Whether a job belongs into a list, by the same rules as the server. */
+/** Whether a job belongs in a list, by the same rules as the server. */
 const fits = (job: Job, filter: JobFilter) =>
   !job.deployment &&
   (!filter.state || job.state === filter.state) &&

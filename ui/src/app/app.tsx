@@ -103,7 +103,7 @@ function Page({ session, leave }: { session: Session; leave: () => void }) {
   return (
     <>
       <a className="button skip" href="#main" onClick={(e) => (e.preventDefault(), main.current?.focus())}>
-        Skip to the content
+        Skip to content
       </a>
       <header className="top">
         <div>
@@ -165,7 +165,7 @@ function Silence() {
   if (!since) return null;
   return (
     <div className="notice" role="status">
-      <div className="waiting">The server does not answer. What you see is from {clock(new Date(since))}; it updates as soon as the server is back.</div>
+      <div className="waiting">The server does not respond. What you see is from {clock(new Date(since))}; it updates as soon as the server is back.</div>
     </div>
   );
 }

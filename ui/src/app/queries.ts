@@ -1,7 +1,7 @@
 import { QueryClient } from "@tanstack/react-query";
 import { Problem } from "../api/http.ts";
 
-/** Screens keep their data while the server does not answer, and requests are repeated. The stream of
+/** Screens keep their data while the server does not respond, and requests are repeated. The stream of
  * changes keeps the lists up to date, so nothing asks again and again. */
 export const queries = new QueryClient({
   defaultOptions: {

@@ -32,7 +32,7 @@ export function standing(job: Pick<Job, "state" | "reason" | "started_at" | "fin
   const away = stages.find((s) => s.state === "running" && s.moves_at);
   if (away) {
     const left = (Date.parse(away.moves_at!) - now) / 1000;
-    return { tone: "waiting", text: `${sentence(away.name)}: ${away.node_name || away.node_id} does not answer; moves to another node in ${roughly(left)}` };
+    return { tone: "waiting", text: `${sentence(away.name)}: ${away.node_name || away.node_id} does not respond; moves to another node in ${roughly(left)}` };
   }
   const running = stages.find((s) => s.state === "running");
   if (running) {

@@ -2,7 +2,7 @@
 # Where datasets, models and checkpoints are stored. Choose a large disk.
 tunemesh_minio_data: /var/lib/tunemesh-minio
 
-# The program: a file on the machine that runs Ansible, or an URL from which the host downloads it. This
+# The program: a file on the machine that runs Ansible, or a URL from which the host downloads it. This
 # is the last free release of MinIO, for amd64.
 tunemesh_minio_program: >-
   https://github.com/minio/minio/releases/download/RELEASE.2025-09-07T16-13-09Z/minio.linux-amd64.RELEASE.2025-09-07T16-13-09Z

@@ -1,6 +1,6 @@
 ---
 # Prometheus and Alertmanager have no passwords, so they listen on this machine only. Grafana, which
-# has one, asks them from here.
+# has one, scrapes them from here.
 tunemesh_monitoring_listen: 127.0.0.1
 
 # Your copy of deploy/alertmanager/alertmanager.yml, with the addresses that get the alerts.

@@ -1,5 +1,5 @@
 ---
-- name: Ask who leads
+- name: Find the leader
   ansible.builtin.shell: TUNEMESH_TOKEN="$(cat {{ tunemesh_admin_token }})" tunemesh --server {{ tunemesh_urls }} cluster peers --json
   register: tunemesh_server_peers
   changed_when: false

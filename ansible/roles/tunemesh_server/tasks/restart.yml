@@ -1,6 +1,6 @@
 ---
 # Restarts a server while the others continue.
-- name: Ask who leads
+- name: Find the leader
   ansible.builtin.import_tasks: peers.yml
 
 - name: Let another server lead
@@ -17,7 +17,7 @@
 - name: Wait until the server is ready
   ansible.builtin.import_tasks: ready.yml
 
-- name: Wait until all servers answer, and none is behind
+- name: Wait until all servers respond, and none is behind
   ansible.builtin.shell: TUNEMESH_TOKEN="$(cat {{ tunemesh_admin_token }})" tunemesh --server {{ tunemesh_urls }} cluster peers --json
   register: tunemesh_server_after
   changed_when: false

@@ -19,7 +19,7 @@ export function Access({ tokens }: { tokens: Token[] }) {
   return (
     <section className="section">
       <h2>Access tokens</h2>
-      <p className="second">For programs and nodes. A token of a person never grants more than their account.</p>
+      <p className="second">For programs and nodes. A personal token never grants more than its owner's account.</p>
       <table className="access">
         <thead className="hidden">
           <tr>

@@ -121,7 +121,7 @@ function Row({ user: u, last, invited }: { user: User; last: boolean; invited: (
             ) : (
               <>
                 <button className="link" onClick={change({ admin: !u.admin })}>
-                  {u.admin ? "Make a user" : "Make an admin"}
+                  {u.admin ? "Remove admin role" : "Make admin"}
                 </button>
                 <button className="link" onClick={change({ disabled: !u.disabled })}>
                   {u.disabled ? "Enable" : "Disable"}

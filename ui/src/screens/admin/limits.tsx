@@ -19,7 +19,7 @@ export function Limits() {
   return (
     <section className="section stack limits">
       <h2>Limits</h2>
-      <p>Each person may send this much a minute. Leave a field empty for the usual limit; −1 means no limit.</p>
+      <p>Each person may send this many per minute. Leave a field empty for the default limit; −1 means no limit.</p>
       {data && (
         <form key={JSON.stringify(data)} className="row" aria-label="Limits" onSubmit={submit}>
           {Object.entries(fields).map(([name, [label, usual]]) => (

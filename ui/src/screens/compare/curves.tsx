@@ -30,7 +30,7 @@ export function Curves({ jobs, names }: { jobs: ComparedJob[]; names: Map<string
       {!data ? (
         <Pending error={error} again={() => void refetch()} />
       ) : lines.length === 0 ? (
-        <p className="second">The curves begin with the first steps of a training.</p>
+        <p className="second">The curves appear once training has started.</p>
       ) : (
         <>
           <Chart lines={lines} x="step" description={`Loss at the end. ${last}.`} />

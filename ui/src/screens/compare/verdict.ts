@@ -4,7 +4,7 @@ import { interval, metricTitle, points } from "../../parts/metrics.ts";
 
 export type Score = ComparedMetric["values"][number];
 
-/** So many jobs fit beside each other. */
+/** How many jobs fit side by side. */
 export const few = 4;
 
 /** How a job's score relates to that of the first job. */

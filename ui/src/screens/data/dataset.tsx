@@ -47,7 +47,7 @@ export function Dataset({ id }: { id: string }) {
         <Trouble error={read.error} again={() => void read.refetch()} />
       ) : !p ? (
         <Later>
-          <p className="second">Reading every row with the code of the training. A million rows take a few seconds.</p>
+          <p className="second">Reading every row the way a job would. A million rows take a few seconds.</p>
         </Later>
       ) : (
         <>
@@ -66,7 +66,7 @@ export function Dataset({ id }: { id: string }) {
           )}
         </>
       )}
-      <DeleteButton what="file" loses="It will be gone from the mesh. Jobs that used it must be deleted first." remove={remove} then="/data" />
+      <DeleteButton what="file" loses="It will be deleted from the mesh. Jobs that used it must be deleted first." remove={remove} then="/data" />
     </div>
   );
 }

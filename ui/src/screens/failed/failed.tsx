@@ -46,8 +46,8 @@ const advice: Record<string, string> = {
   config: "Change the settings, then run it again.",
   unsupported: "Change the settings, then run it again.",
   resources: "Run it again with smaller settings, or free memory on the node and resume.",
-  transient: "Resume it: this is often over after a while.",
-  crashed: "The log of the job says more. Fix the cause, then resume.",
+  transient: "Resume it: this kind of problem is often temporary.",
+  crashed: "The job's log has the details. Fix the cause, then resume.",
 };
 
 function Cause({ of: f, mayChange }: { of: Failure; mayChange: boolean }) {
@@ -80,7 +80,7 @@ function Cause({ of: f, mayChange }: { of: Failure; mayChange: boolean }) {
     <section className="cause">
       <div>
         <h2>{sentence(f.message)}</h2>
-        <p>{statement(f.hint || advice[f.class] || "The log of the job says more.")}</p>
+        <p>{statement(f.hint || advice[f.class] || "The job's log has the details.")}</p>
         {mayChange && (
           <div className="row">
             {again ? change : resume}

@@ -19,7 +19,7 @@ export class Feed {
   latest: Event | undefined; // newest metrics of the training
   progress = new Map<string, Event>(); // newest progress of each stage
   chosen = new Map<string, Chosen>(); // settings by field
-  loaded: Curve[] | undefined; // nothing before the first answer
+  loaded: Curve[] | undefined; // nothing before the first response
   private added: Event[] = [];
   private listeners = new Set<() => void>();
   private version = 0;
@@ -27,7 +27,7 @@ export class Feed {
 
   load(curves: Curve[]) {
     this.loaded = curves;
-    // What came while the answer was on its way may be newer than the answer.
+    // What came while the response was on its way may be newer than the response.
     this.added = this.added.filter((e) => newer(e, curves));
     this.tell();
   }

@@ -18,7 +18,7 @@ export function Loss({ feed, version, job }: { feed: Feed; version: number; job:
     return job.state === "running" || job.state === "pending" ? (
       <section className="section">
         <h2>Loss</h2>
-        <p className="second">The curve begins with the training's first steps.</p>
+        <p className="second">The curve appears once training has started.</p>
       </section>
     ) : null;
   }

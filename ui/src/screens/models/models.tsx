@@ -73,7 +73,7 @@ const size = (m: Model) => bytes(m.files.reduce((sum, f) => sum + f.size, 0));
 /** Where the files came from. The revision is in the title. */
 function origin(m: Model): string {
   if (m.bundled) return "Included with Tunemesh";
-  if (!m.source) return "Imported from a disk";
+  if (!m.source) return "Imported from disk";
   const [, kind, name] = m.source.match(/^(\w+):([^@]*)/) ?? [];
   return name ? `${places[kind!] ?? kind}: ${name}` : m.source;
 }

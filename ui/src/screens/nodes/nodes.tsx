@@ -60,7 +60,7 @@ function NoNodes({ admin }: { admin: boolean }) {
   return (
     <div className="empty">
       <h1>Add a node</h1>
-      <p>Jobs need at least one node to work on. One command makes a computer join; it also works behind a router.</p>
+      <p>Jobs need at least one node to work on. One command adds a computer; it also works behind a router.</p>
       {admin ? <Join primary /> : <p>Ask an administrator for the command.</p>}
       <p className="second">Or print it on the command line:</p>
       <Command>tunemesh token create --role node</Command>

@@ -56,9 +56,9 @@ function hardware(m: Node): string {
 }
 
 function Free({ of: m, running }: { of: Node; running: Attempt[] }) {
-  if (m.approval === "pending") return <span className="waiting">Wants to join. Nothing runs on it before you approve it.</span>;
+  if (m.approval === "pending") return <span className="waiting">Wants to join. Nothing runs on it until you approve it.</span>;
   if (m.approval) return <span className="second">Rejected</span>;
-  if (m.status === "disconnected") return <span className="failed">Does not answer{m.last_seen && `; last seen ${ago(m.last_seen)}`}</span>;
+  if (m.status === "disconnected") return <span className="failed">Does not respond{m.last_seen && `; last seen ${ago(m.last_seen)}`}</span>;
   if (m.status === "unseen") return <span className="waiting">Not heard from since the server started</span>;
   if (m.drain) return <span className="waiting">{m.running > 0 ? "Draining: finishes its work and takes no more" : "Drained: you can switch it off"}</span>;
   if (m.capability.gpus?.length) return <FreeGPUs of={gpus(m, running)} />;
