@@ -8,7 +8,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 )
 
-// refusal returns a problem of the type that peers.call returns too, so that callers need not care whether this
+// refusal returns a problem of the same type as peers.call does, so that callers need not care whether this
 // server or another one has refused.
 func refusal(status int, kind, format string, args ...any) *api.Problem {
 	return &api.Problem{Type: kind, Status: status, Title: http.StatusText(status), Detail: fmt.Sprintf(format, args...)}

@@ -39,7 +39,7 @@ type initialToken struct {
 
 var initialTokens = []initialToken{{"admin", "admin", api.RoleAdmin}, {"node", "nodes", api.RoleNode}}
 
-// text returns the token as people get it. pin is that of the cluster's CA, or nil.
+// text returns the token in the form that users get. pin identifies the cluster's CA, and may be nil.
 func (t initialToken) text(secret trust.Secret, pin []byte) string {
 	id, key := secret.TokenParts(t.purpose)
 	bearer, _ := auth.WithSecret(id, key, t.name, t.role, time.Time{})

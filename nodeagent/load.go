@@ -46,7 +46,7 @@ const loadInterval = 5 * time.Second
 // sampler holds the latest load. It measures independently of the heartbeats, because that can
 // take long with a broken driver.
 type sampler struct {
-	// gpusChanged is poked when a measurement finds other GPUs than the one before it.
+	// gpusChanged is poked when a measurement finds different GPUs than the previous one.
 	gpusChanged chan struct{}
 
 	mu     sync.Mutex

@@ -60,7 +60,7 @@ func (n *Node) hasRoomOn(gpu int, d api.Devices) bool {
 	return d.GPUMemoryBytes > 0 && shared+d.GPUMemoryBytes <= n.Capability.GPUs[at].MemoryBytes
 }
 
-// breaks returns the first of some rules that the node does not pass, or nil. It decides whether a stage
+// breaks returns the first of the given rules that the node fails, or nil. It decides whether a stage
 // fits a node: for plans, for the state machine, and for the estimate before a job is submitted.
 func (n *node) breaks(rules []rule, d demand) *rule {
 	for i := range rules {

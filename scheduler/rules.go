@@ -56,7 +56,7 @@ func demandOf(r Request) demand {
 // the first one that no node passes is the reason for waiting.
 type rule struct {
 	pass func(n *node, d demand) bool
-	// replicated is set, to the rule's name, if the state machine checks the rule again. Leave it empty
+	// replicated holds the rule's name if the state machine checks the rule again. Leave it empty
 	// in a new rule, and never change what such a rule passes: see Verify.
 	replicated string
 	// missing says what no node offers.

@@ -87,7 +87,7 @@ func (c Class) Retryable() bool {
 type Error struct {
 	Class Class  `json:"class"`
 	Code  string `json:"code"` // UPPER_SNAKE: MISSING_VALUES
-	// Message says in its first line what happened. Further lines may quote what a program has printed.
+	// Message says what happened in its first line. Further lines may quote a program's output.
 	Message string `json:"message"`
 	File    string `json:"file,omitempty"`
 	Row     int64  `json:"row,omitempty"` // counted from 1; the header is row 1

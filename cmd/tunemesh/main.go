@@ -79,7 +79,7 @@ unreachable; 4 request refused; 5 internal error; 130 interrupted.`,
 	return root
 }
 
-// clientCommands lends the client commands the few parts of the control plane and the trainer that they need,
+// clientCommands passes the client commands the few parts of the control plane and the trainer that they need,
 // since they must not import them.
 func clientCommands(v api.Version) []*cobra.Command {
 	models := trainer.Models{Version: v.Version}

@@ -1,8 +1,8 @@
 // Package accounts has the rules for who may do what: logins, sessions, the OpenID provider, users,
 // invitations, tokens and workspaces. It decides, and turns its decisions into commands for the state.
 //
-// It knows no routes, cookies or headers. A caller is the token that auth.Guard has let in, so the role
-// that a route requires is checked already. Errors are problems, or errors of the state and of Raft.
+// It knows no routes, cookies or headers. The caller is the token that auth.Guard has accepted, so the route's
+// role has already been checked. Errors are problems, or errors of the state and of Raft.
 package accounts
 
 import (
@@ -29,7 +29,7 @@ type Raft interface {
 type Cluster interface {
 	// Pin returns the fingerprint of the cluster's CA.
 	Pin() []byte
-	// Stores fails if further servers could not use the stores of this one.
+	// Stores returns an error if other servers would be unable to use this server's stores.
 	Stores() (api.Stores, error)
 }
 
@@ -43,7 +43,7 @@ type Config struct {
 	Log       *slog.Logger
 }
 
-// Service applies the rules on one server. What it counts and who waits for an approval is in its memory.
+// Service applies the rules on one server. It keeps its counters and the pending approvals in memory.
 type Service struct {
 	Config
 	reserved *auth.Passwords // for known devices, so that they do not wait behind strangers

@@ -38,7 +38,7 @@ func (s *Service) StartDevice(ctx context.Context, from Sender, r api.DeviceRequ
 	}, nil
 }
 
-// FinishDevice waits for the approval. If nobody decides in time, the login that it returns is empty.
+// FinishDevice waits for the approval. It returns an empty login if nobody decides in time.
 func (s *Service) FinishDevice(ctx context.Context, from Sender, r api.DeviceWait) (api.Login, error) {
 	if code, ok := strings.CutPrefix(r.DeviceCode, providerDevice); ok {
 		return s.finishAtProvider(ctx, from, code, r.Client)
@@ -70,7 +70,7 @@ func (s *Service) Device(code string) (api.DeviceLogin, error) {
 	return d.DeviceLogin, nil
 }
 
-// DecideDevice logs the program that waits with a code in as the caller, or refuses it.
+// DecideDevice approves or refuses the pending login with this code. An approved program acts as the caller.
 func (s *Service) DecideDevice(caller api.Token, code string, approve bool) (api.DeviceLogin, error) {
 	d, err := s.devices.find(code, s.now())
 	if err != nil {

@@ -29,8 +29,8 @@ func (s *Service) Provider() (api.Provider, error) {
 	return p, err
 }
 
-// SetProvider lets people sign in with an OpenID provider, once it has responded. Without a secret, it
-// keeps the one that the same client has.
+// SetProvider checks that an OpenID provider responds, and then lets people sign in with it. If no secret is
+// given and the client is unchanged, the stored secret is kept.
 func (s *Service) SetProvider(ctx context.Context, p api.Provider) (api.Provider, error) {
 	if old, err := s.Store.Provider(); err == nil && p.ClientSecret == "" && old.Issuer == p.Issuer && old.ClientID == p.ClientID {
 		p.ClientSecret = old.ClientSecret

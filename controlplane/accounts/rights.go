@@ -67,7 +67,7 @@ func rolesOf(v state.View, t api.Token) (roles map[string]api.Role, everywhere b
 	return roles, false
 }
 
-// memberRoles says which role of the API each role of a member has in the workspace.
+// memberRoles maps a member's role to the API role that it grants in the workspace.
 var memberRoles = map[api.MemberRole]api.Role{
 	api.MemberAdmin: api.RoleAdmin, api.MemberEditor: api.RoleUser, api.MemberViewer: api.RoleViewer,
 }

@@ -16,7 +16,7 @@ import (
 // Sender is where a request comes from, whether or not it has a token.
 type Sender struct {
 	Address netip.Addr
-	// Marks show to which accounts the device has signed in before; see auth.Marks.
+	// Marks show which accounts the device has signed in to before; see auth.Marks.
 	Marks string
 }
 
@@ -60,8 +60,8 @@ func (s *Service) WrongToken(from netip.Addr) time.Duration {
 	return wait
 }
 
-// Count counts a request towards rate limits, and returns a problem if one is used up. The token is the
-// zero one if the request has no valid token. The standing is nil if no limit applies.
+// Count counts a request against the rate limits, and returns a problem if one is exceeded. The token is the
+// zero value if the request has no valid one. The standing is nil if no limit applies.
 func (s *Service) Count(token api.Token, from Sender, limits []auth.Rate) (*auth.Standing, error) {
 	who, limited := s.payer(token, from)
 	if !limited || len(limits) == 0 {

@@ -82,8 +82,8 @@ func (s *Service) ChangeQuota(ctx context.Context, caller api.Token, name string
 	return s.Workspace(caller, name)
 }
 
-// SetMember gives the user with an id or an e-mail address a role in a workspace. The empty role removes
-// the member. Callers who are no longer editors afterwards get the workspace as it was.
+// SetMember sets the role in a workspace of a user, who is named by id or e-mail address. An empty role removes
+// the member. A caller who is no longer an editor after the change gets the workspace as it was before.
 func (s *Service) SetMember(ctx context.Context, caller api.Token, name, member string, role api.MemberRole) (api.WorkspaceInfo, error) {
 	if _, err := s.View(caller, api.RoleUser).Workspace(name); err != nil {
 		return api.WorkspaceInfo{}, err

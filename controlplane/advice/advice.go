@@ -1,7 +1,7 @@
 // Package advice gathers the facts about a dataset or a job, and applies the rules of internal/assistant to them.
 //
-// It reads the view of one caller and changes nothing. It knows neither routes nor callers, and no language
-// model: the text of its advice comes from the rules. Invalid requests are refused with a problem.
+// It reads the view of one caller and changes nothing. It knows nothing about routes, callers or language
+// models: the text of its advice comes from the rules. Invalid requests are refused with a problem.
 package advice
 
 import (
@@ -29,12 +29,13 @@ type Data interface {
 
 // Advisor advises one caller. All fields are required.
 type Advisor struct {
-	// Planner has the view of what the caller may see. Nothing else is read.
+	// Planner holds the caller's view of the state. Nothing outside that view is read.
 	planning.Planner
 	Data Data
 	// Previews says whether Data can read whole datasets.
 	Previews bool
-	// Curves returns at most so many points of each named curve of a job, and its events that have an error code.
+	// Curves returns the named curves of a job, thinned to the given number of points, and the events that have an
+	// error code.
 	Curves func(ctx context.Context, job string, names []string, points int) ([]api.Curve, []api.Event, error)
 	// LastEvents returns the last n events of the attempt with a fence.
 	LastEvents func(ctx context.Context, job string, fence uint64, n int) ([]api.Event, error)

@@ -101,7 +101,7 @@ func lessons(jobs []api.JobDetail) (out []assistant.Earlier) {
 			return st.Error != nil && (st.Error.Code == contract.CodeDiverged || st.Error.Code == contract.CodeLossExploding)
 		})
 		if t, ok := results.TrainingOf(j.Stages); ok && t["steps"] > 0 {
-			// A training run that was still at its best when max_steps ended it says nothing against more epochs.
+			// If max_steps ended a training run while it was still improving, more epochs may well help.
 			if best := t["best_step"] / t["steps"] * t["epochs"]; set.MaxSteps == 0 || best < t["epochs"]-0.5 {
 				e.BestEpoch = best
 			}

@@ -16,8 +16,8 @@ import (
 	"github.com/tunemesh/tunemesh/api/transfer"
 )
 
-// AnySize as the size of an upload URL makes it accept content of any size. With another size, it accepts
-// only so many bytes. The hash alone does not ensure that: whoever announces it can lie about the size.
+// AnySize makes an upload URL accept content of any size. Otherwise the URL accepts only the given number of
+// bytes. The hash alone does not ensure that: whoever announces it can lie about the size.
 const AnySize = -1
 
 // PresignSealedPut returns a URL for writing content of at most 5 GiB with a known SHA-256 (hex).

@@ -10,8 +10,8 @@ import (
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
-// Assignments returns the attempts that a node must run, as soon as their index differs from have or
-// poll ends. It fails unless this server is the confirmed leader.
+// Assignments returns the attempts that a node must run, as soon as their index differs from the parameter have,
+// or the context poll ends. It fails unless this server is the confirmed leader.
 func (s *Agents) Assignments(ctx, poll context.Context, caller, id string, have uint64) (api.Assignments, error) {
 	if err := checkCaller(caller, id); err != nil {
 		return api.Assignments{}, err
@@ -67,8 +67,8 @@ func (s *Agents) awaitChange(ctx, poll context.Context, id string, have uint64) 
 	return s.c.Raft.ConsistentRead(ctx)
 }
 
-// assign returns everything that a node needs to run an attempt. urls has those that are signed
-// already, by bucket and key, because attempts share datasets and models.
+// assign returns everything that a node needs to run an attempt. urls caches signed URLs by bucket and key,
+// because attempts share datasets and models.
 func (s *Agents) assign(ctx context.Context, view state.View, a api.Attempt, urls map[[2]string]string) (api.Assignment, error) {
 	out, stage, err := Input(view, a)
 	if err != nil {

@@ -2,8 +2,8 @@
 // heartbeats, assignments, and the events, files and reports of their attempts.
 //
 // It trusts no node. Each method takes the caller, which is the node that the request's credential
-// belongs to, and refuses whatever concerns another node or its attempts. It knows neither routes nor
-// people, and does not decide what runs where.
+// belongs to, and refuses whatever concerns another node or its attempts. It knows nothing about routes or
+// users, and does not decide what runs where.
 package attempts
 
 import (

@@ -80,7 +80,7 @@ func (s *Agents) Approved(id string) bool {
 	return err == nil && n.Approval == ""
 }
 
-// Drain lets a node take itself out of service, or return to it. With nil, it only returns the node.
+// Drain lets a node take itself out of service, or return to it. With nil, it returns the node unchanged.
 func (s *Agents) Drain(ctx context.Context, caller, id string, drain *bool) (api.Node, error) {
 	err := checkCaller(caller, id)
 	if err == nil && drain != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
-// Checkpoint records a checkpoint, if its files are the attempt's own and are stored.
+// Checkpoint records a checkpoint, if its files belong to the attempt and are in the store.
 func (s *Agents) Checkpoint(ctx context.Context, caller string, fence uint64, saved api.CheckpointReport) error {
 	a, err := s.saving(ctx, caller, fence, saved.Name)
 	if err != nil {
@@ -40,7 +40,7 @@ const maxOutput = 64 << 10
 
 var reportable = []api.AttemptState{api.AttemptRunning, api.AttemptSucceeded, api.AttemptFailed, api.AttemptCancelled}
 
-// Report records the start or the end of an attempt, if its artifacts are its own and are stored.
+// Report records the start or the end of an attempt, if its artifacts belong to it and are in the store.
 func (s *Agents) Report(ctx context.Context, caller string, fence uint64, r api.AttemptReport) error {
 	a, err := s.Attempt(ctx, caller, fence)
 	switch {

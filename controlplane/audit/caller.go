@@ -22,7 +22,7 @@ func SetCaller(e *api.AuditEvent, accounts auth.Accounts, t api.Token) {
 
 // Refusal is a request that was refused for lack of a valid token, a password or a permission.
 type Refusal struct {
-	// Authorization is the request's header, and Object what its path names.
+	// Authorization is the request's header, and Object is what its path refers to.
 	Authorization, Object string
 	// Forbidden is true if the caller lacks a permission, and SigningIn if the request tried to open a session.
 	Forbidden, SigningIn bool

@@ -24,13 +24,13 @@ func (c *Challenges) mac(who string, at []byte) []byte {
 	return h.Sum(nil)
 }
 
-// Create returns a challenge that is useless to anybody but who.
+// Create returns a challenge that is valid only for the party named by who.
 func (c *Challenges) Create(who string, now time.Time) string {
 	at := binary.BigEndian.AppendUint64(nil, uint64(now.UnixNano()))
 	return base64.RawURLEncoding.EncodeToString(append(at, c.mac(who, at)...))
 }
 
-// Valid reports whether Create has made the challenge for who, less than maxAge ago.
+// Valid reports whether Create made the challenge for the same party less than maxAge ago.
 func (c *Challenges) Valid(who, challenge string, now time.Time, maxAge time.Duration) bool {
 	data, err := base64.RawURLEncoding.DecodeString(challenge)
 	if err != nil || len(data) != 8+sha256.Size || !hmac.Equal(data[8:], c.mac(who, data[:8])) {

@@ -64,7 +64,8 @@ func (g Guard) Wrap(next http.Handler) http.Handler {
 	})
 }
 
-// admit returns the request with its caller, or why it is refused. It sets the headers that go with a refusal.
+// admit returns the request with its caller, or the reason for refusing it. It sets the headers that go with a
+// refusal.
 func (g Guard) admit(r *http.Request, response http.Header) (*http.Request, *problem.Error) {
 	pattern := g.Route(r)
 	need, ok := g.Rules[pattern]

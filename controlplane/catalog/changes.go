@@ -27,7 +27,7 @@ type Editor struct {
 	ChangesModel func(name string) bool
 }
 
-// MayChange returns an error unless the editor controls something. what names it: "job ID".
+// MayChange returns an error unless the editor may change an object. what names it in the error, such as "job ID".
 func (e Editor) MayChange(what, workspace string, by api.Owner) error {
 	if e.Controls(workspace, by) {
 		return nil
@@ -35,8 +35,8 @@ func (e Editor) MayChange(what, workspace string, by api.Owner) error {
 	return problem.Forbidden("%s was created by %s: only they or an admin can change it", what, cmp.Or(by.Name, "somebody else"))
 }
 
-// may asks allowed about a job or a dataset, and checks the right to a model itself. What does not exist is
-// state.ErrNotFound.
+// may calls allowed for a job or a dataset, and does its own check for a model. It returns state.ErrNotFound if
+// the object does not exist.
 func (e Editor) may(kind api.DeletionKind, id string, allowed func(what, workspace string, by api.Owner) error) error {
 	switch kind {
 	case api.DeletionModel:
@@ -77,7 +77,7 @@ func (e Editor) Edit(kind api.DeletionKind, id string, edit api.Edit) (state.Com
 // MaxFileName limits the length of a dataset's name in bytes.
 const MaxFileName = 255
 
-// CheckFileName returns a problem with the field name unless a dataset can have this name.
+// CheckFileName returns a problem about the field "name" unless the name is valid for a dataset.
 func CheckFileName(name string) error {
 	switch {
 	case name == "":

@@ -75,7 +75,7 @@ func Active(d api.Deployment) bool {
 }
 
 // Create returns the command that starts a deployment, without its id, owner and time. If an active one has
-// the same spec, it returns that instead. The view must have only the workspace that spec names.
+// the same spec, it returns that instead. The view must contain only the workspace that spec names.
 func (ds Deployments) Create(spec api.DeploymentSpec) (c state.CreateJob, existing *api.Deployment, err error) {
 	base, tunedBy := spec.Model, ""
 	if j, err := ds.View.Job(spec.Model); err == nil {

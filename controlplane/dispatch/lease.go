@@ -24,8 +24,8 @@ type lease struct {
 	// seen is false until the first heartbeat in this term.
 	seen     bool
 	lastSeen time.Time
-	// expires is what the agent was promised. It relies on it to stop its attempts in time, so none of
-	// them runs elsewhere before then, even if the lease ends earlier.
+	// expires is the end of the lease that the agent was promised. The agent may run its attempts until then, so
+	// none of them moves to another node sooner, even if the lease ends earlier.
 	expires time.Time
 	// asked is when the node was last asked whether it is alive; see Dispatcher.Suspect.
 	asked      time.Time

@@ -1,4 +1,4 @@
-// Package inspect has readers look into stored files: datasets, and the configs of models and adapters. It
+// Package inspect examines stored files in reader processes: datasets, and the configs of models and adapters. It
 // fetches the files and remembers results that are costly to repeat.
 //
 // It parses no file itself, and knows neither routes nor tokens.
@@ -44,7 +44,7 @@ type readShape struct {
 	err   error
 }
 
-// Inspector reads files for one person, from that person's share of the readers. Its methods return the
+// Inspector reads files for one user, within that user's share of the reader processes. Its methods return the
 // errors of reader.Pool.
 type Inspector struct {
 	files  *Files
@@ -52,7 +52,7 @@ type Inspector struct {
 	person string
 }
 
-// For returns the inspector of a person who may use what a view has.
+// For returns the inspector for a user, limited to the files in the given view.
 func (f *Files) For(view state.View, person string) Inspector { return Inspector{f, view, person} }
 
 // asker returns whose share of the readers is used. Without a workspace, it is the first of the view.

@@ -84,8 +84,8 @@ func (c *curveCache) of(job string) *jobCurves {
 	return e.Value.(*jobCurves)
 }
 
-// Curves returns the curves of jobs with these names, or those of the losses. Each has at most so many
-// points, and fewer if the response would be too large. It fails if the view lacks a job.
+// Curves returns the named curves of some jobs, by default the losses. Each has at most the given number of
+// points, or fewer if the response would be too large. It fails if a job is not in the view.
 func (h *Hub) Curves(ctx context.Context, view state.View, jobs, names []string, points int) (out []api.Curve, err error) {
 	if jobs, names = distinct(jobs), distinct(names); len(names) == 0 {
 		names = []string{"loss", "eval_loss"}

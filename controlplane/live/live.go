@@ -1,8 +1,8 @@
-// Package live shows people what happens right now: the event stream of a job, the feed of all changes,
+// Package live shows users what is happening right now: the event stream of a job, the feed of all changes,
 // curves, progress and the load of nodes.
 //
 // It reads and encodes each thing once, however many viewers there are, and bounds what a slow viewer
-// or a talkative stage can cost. Everything is in the memory of one server and can be rebuilt. It
+// or a verbose stage can cost. Everything is in the memory of one server and can be rebuilt. It
 // changes no state, and knows neither routes nor roles: a Viewer says what may be seen.
 package live
 
@@ -29,7 +29,7 @@ type Leader interface {
 
 // Config configures a Hub. All fields are required.
 type Config struct {
-	// State has all workspaces. Each message of the feed says who may see it.
+	// State covers all workspaces. Each message of the feed says who may see it.
 	State  *state.Store
 	Events events.Log
 	Leader Leader

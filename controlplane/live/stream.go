@@ -68,7 +68,7 @@ func (h *Hub) ServeJob(w http.ResponseWriter, r *http.Request, v Viewer, job str
 	return nil
 }
 
-// seeing returns the viewer's view, or an error if it lacks a job: the viewer may have left the
+// seeing returns the viewer's view, or an error if the job is no longer in it: the viewer may have left the
 // workspace, or the job may have been deleted.
 func (v Viewer) seeing(job string) (state.View, error) {
 	view, err := v.View()

@@ -21,7 +21,8 @@ type job struct {
 	faults faults
 }
 
-// check returns a job with every error in its spec. Only a job that is submitted needs an id and a dataset.
+// check parses a job's spec and collects every error in it. Only a job that is being submitted needs an id and a
+// dataset.
 func (p Planner) check(spec api.JobSpec, submitted bool) *job {
 	j := &job{CreateJob: state.CreateJob{Spec: spec}}
 	if (submitted || spec.ID != "") && !jobID.MatchString(spec.ID) {

@@ -56,8 +56,9 @@ func CheckConfig(config json.RawMessage) (contract.Config, error) {
 	return c, f.err()
 }
 
-// parse returns a job's config with what a stage overrides, and adds its errors below path. It always
-// merges, as StageConfig does: that sorts the names, and their order decides between two spellings of one.
+// parse returns a job's config with a stage's overrides applied, and records errors under path. Like StageConfig
+// it always merges, because merging sorts the keys, and their order decides which of two spellings of a key
+// wins.
 func (f *faults) parse(path string, strict bool, job, own json.RawMessage) (c contract.Config, ok bool) {
 	if job = bytes.TrimSpace(job); len(job) > 0 && job[0] != '{' {
 		f.add(path, "is not a JSON object")
@@ -85,7 +86,7 @@ func (f *faults) parse(path string, strict bool, job, own json.RawMessage) (c co
 	return c, len(invalid) == 0
 }
 
-// field returns where the request has a setting of the stage, such as training.rank: in the stage's own
+// field returns the path in the request of one of the stage's settings, such as training.rank: in the stage's own
 // config if that overrides the section, otherwise in the job's.
 func (s *stage) field(setting string) string {
 	if section, _, _ := strings.Cut(setting, "."); hasSection(s.Config, section) {

@@ -49,10 +49,10 @@ func (s *stage) checkWorkers(f *faults) (ok bool) {
 	return false
 }
 
-// onGPU reports whether a stage computes on GPUs. The engine native ignores those that it reserves.
+// onGPU reports whether a stage computes on GPUs. The native engine does not, even if the stage reserves some.
 func onGPU(s api.StageSpec) bool { return s.Requires.Engine == "peft" && s.Requires.GPUCount() > 0 }
 
-// hardwareIsOpen reports whether the user's pipeline leaves it to the mesh what a stage runs on.
+// hardwareIsOpen reports whether the user's pipeline lets the mesh choose a stage's hardware.
 func (s *stage) hardwareIsOpen() bool {
 	r := s.asked
 	return r.GPUCount() == 0 && r.Engine == "" && r.CPUCores == 0 && r.MemoryBytes == 0

@@ -1,5 +1,5 @@
-// Package planning checks a job, estimates its training runs and chooses their engines and nodes. Every
-// front that accepts jobs calls it.
+// Package planning checks a job, estimates its training runs and chooses their engines and nodes. Every API that
+// accepts jobs calls it.
 //
 // It reads a view of one workspace and changes nothing: the caller applies the command that it returns.
 // It knows neither routes nor callers, has no clock, and reads files only through Files.
@@ -28,14 +28,14 @@ type Files interface {
 
 // Planner plans the jobs of one workspace. Only DefaultModel is optional.
 type Planner struct {
-	// View has only the job's workspace, so the job cannot name what another one has. Settle returns it.
+	// View contains only the job's workspace, so the job cannot refer to anything in another one. Settle returns it.
 	View  state.View
 	Files Files
 	// FillNode sets the fields of a node that only the leader knows, such as whether it is connected.
 	FillNode func(*api.Node)
 	// DefaultModel is the base model of jobs that do not name one.
 	DefaultModel string
-	// Postponed is told why a check was left to the stage itself.
+	// Postponed is called with the reason when a check is left to the stage itself.
 	Postponed func(job string, err error)
 }
 

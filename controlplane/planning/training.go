@@ -69,7 +69,7 @@ func (p Planner) plan(ctx context.Context, j *job, data api.PlanData) []api.Stag
 	return out
 }
 
-// assumeTask plans a stage whose task is open for the one that was found in the data, if any.
+// assumeTask uses the task that was found in the data, if any, for a stage that names none.
 func (s *stage) assumeTask(found string) {
 	c := &s.config
 	if c.Task == contract.TaskAuto && found != "" {

@@ -1,5 +1,5 @@
 // Package problem makes the errors with which the rules of the control plane refuse a request. Each is a
-// problem document (RFC 9457), which the HTTP front writes as it is. It knows neither routes nor state.
+// problem document (RFC 9457), which the HTTP layer writes unchanged. It knows neither routes nor state.
 package problem
 
 import (

@@ -1,5 +1,5 @@
 // Package quota measures what a workspace stores, and refuses jobs and uploads that exceed its quota. It
-// knows neither routes nor callers: the view that it gets has the workspaces that the caller may use.
+// knows neither routes nor callers: it gets a view that contains only the caller's workspaces.
 package quota
 
 import (
@@ -73,7 +73,7 @@ func (k *Keeper) CheckStorage(view state.View, workspace string, more int64) err
 	return k.exceeded(uses(workspace, used, allowed), freeSpace)
 }
 
-// Left returns whether a quota limits the storage of a workspace, and how many more bytes it may store.
+// Left reports whether a quota limits the storage of a workspace, and how many more bytes it may store.
 func Left(view state.View, workspace string) (limited bool, left int64) {
 	w, err := view.Workspace(workspace)
 	if err != nil || w.Quota.StorageBytes == 0 {

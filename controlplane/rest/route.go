@@ -20,7 +20,8 @@ type route struct {
 // option adds to what the OpenAPI document says about a route.
 type option = func(*huma.Operation)
 
-// group gives routes their tag in the OpenAPI document. Routes exist only if the part that they need does.
+// group gives routes their tag in the OpenAPI document. A route exists only if the server has the component that
+// it needs.
 func group(tag string, exists bool, routes ...route) []route {
 	if !exists {
 		return nil

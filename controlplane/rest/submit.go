@@ -15,7 +15,7 @@ import (
 	"github.com/tunemesh/tunemesh/internal/tracing"
 )
 
-// planner returns a planner that sees what a view has, and reads files from the caller's share of the readers.
+// planner returns a planner that is limited to a view, and reads files within the caller's share of the readers.
 func (s *Server) planner(ctx context.Context, view state.View) planning.Planner {
 	return planning.Planner{View: view, Files: s.inspector(ctx), FillNode: s.Dispatch.FillNode, DefaultModel: s.DefaultModel,
 		Postponed: func(job string, err error) { s.Log.Info("cannot plan a job now", "job", job, "error", err) }}

@@ -1,5 +1,5 @@
 // Package serve passes requests to served models. A server cannot reach agents, so they poll for
-// requests and send the responses. Everything is in the memory of the leader: when that changes, clients
+// requests and send the responses. Everything is in the leader's memory: when the leader changes, clients
 // repeat their requests. It knows neither routes nor who may use a model, and does not read the bodies.
 package serve
 
@@ -128,8 +128,8 @@ func (r *Relay) Next(ctx context.Context, job string) api.ServingRequest {
 	}
 }
 
-// Respond passes an agent's response on, and returns once the client has it. It returns a 404 unless
-// this deployment's agent has taken the request and not responded yet, or else ErrBroken.
+// Respond passes an agent's response on, and returns once the client has it. It returns a 404 unless this
+// deployment's agent has taken the request and has not responded yet. Any other failure is ErrBroken.
 func (r *Relay) Respond(job, id string, response Response) error {
 	var e *exchange
 	r.with(job, func(q *queue) { e = q.open[id]; delete(q.open, id) })
@@ -144,8 +144,8 @@ func (r *Relay) Respond(job, id string, response Response) error {
 	}
 }
 
-// Forward passes a request to a deployment and streams the response to w. It returns ErrBroken if it has
-// written a part of it. Before that, it may return ErrNotReady, a 429 for a full queue or a 504.
+// Forward passes a request to a deployment and streams the response to w. If it fails after writing part of the
+// response, it returns ErrBroken. Before that, it may return ErrNotReady, a 429 for a full queue or a 504.
 func (r *Relay) Forward(ctx context.Context, w http.ResponseWriter, job string, body json.RawMessage) error {
 	ctx, gone := context.WithCancel(ctx)
 	defer gone()

@@ -10,8 +10,8 @@ import (
 type Command interface {
 	// Kind is the command's name in the log. It never changes.
 	Kind() string
-	// object names what the command changes for the audit log, as KIND/ID. It is empty if the command
-	// changes many things, or only keeps the books of the servers.
+	// object tells the audit log what the command changes, as KIND/ID. It is empty if the command
+	// changes many things, or only does the servers' own bookkeeping.
 	object() string
 	// within returns ErrNotFound if the command would change something outside the workspaces of v. It
 	// returns nil if what it changes belongs to the mesh: then its route must check the caller's role.
@@ -53,7 +53,7 @@ func checkID(field, id string) error {
 	return nil
 }
 
-// valueOr returns what an optional field of a command says, or the present value if it is nil.
+// valueOr returns an optional field of a command, or the current value if the field is nil.
 func valueOr[T any](field *T, present T) T {
 	if field == nil {
 		return present

@@ -16,7 +16,7 @@ type Dependents struct {
 	Force bool     `json:"force,omitempty"` // other jobs stay, although they may not be resumed any more
 }
 
-// withinAll returns an error unless a view has a thing and all jobs that are deleted with it.
+// withinAll returns an error unless the view contains an object and all jobs that are deleted with it.
 func (d Dependents) withinAll(v View, kind api.DeletionKind, id string) error {
 	return cmp.Or(v.has(kind, id), v.has(api.DeletionJob, d.Jobs...))
 }

@@ -103,7 +103,7 @@ func (i index[R]) scan(from source, start seek, k key) iter.Seq[*R] {
 	}
 }
 
-// all collects the rows of each, so that the caller may change the table while it goes through them.
+// all returns the rows that each yields as a slice, so that the caller may change the table while iterating.
 func (i index[R]) all(from source, prefix ...any) []*R {
 	return slices.Collect(i.each(from, prefix...))
 }
@@ -179,7 +179,7 @@ func (t table[R]) removeAll(m *mutation, prefix ...any) {
 	m.note(t.table, err)
 }
 
-// copyFrom adds the rows that the table has in another state.
+// copyFrom copies this table's rows from another state.
 func (t table[R]) copyFrom(m *mutation, from source) {
 	for row := range t.each(from) {
 		t.put(m, row)

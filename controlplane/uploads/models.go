@@ -18,7 +18,7 @@ import (
 // Models adds base models to the mesh. All fields are required.
 type Models struct {
 	Files
-	// State has all workspaces. Hashes of files are compared only within one.
+	// State covers all workspaces. Hashes of files are compared only within one.
 	State      *state.Store
 	Apply      func(context.Context, state.Command) (state.Result, error)
 	Quotas     *quota.Keeper
@@ -29,7 +29,7 @@ type Models struct {
 // Sender is whoever adds a model.
 type Sender struct {
 	TokenID string
-	// View has the workspaces to which the sender may add models.
+	// View contains the workspaces to which the sender may add models.
 	View state.View
 	// MayReplace is true if the sender may replace a model of this name.
 	MayReplace bool

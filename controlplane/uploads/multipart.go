@@ -26,8 +26,8 @@ type Multipart struct {
 	reserve func() (quota.Charge, error)
 }
 
-// Multipart takes a step for a file that the caller may write. It returns a 422 for an invalid request
-// or an incomplete upload, and a 503 if the store does not respond.
+// Multipart performs one step of a multipart upload, for a file that the caller may write. It returns a 422 for
+// an invalid request or an incomplete upload, and a 503 if the store does not respond.
 func (s Files) Multipart(ctx context.Context, m Multipart) (api.Multipart, error) {
 	paid, err := m.admit()
 	if err != nil {

@@ -45,8 +45,8 @@ type Files struct {
 	Log     *slog.Logger
 }
 
-// Verify returns a 422 that names the file below field if the store lacks one as it is described, and
-// a 503 if the store does not respond.
+// Verify checks that the store has each file as described. If not, it returns a 422 that names the file under
+// field. It returns a 503 if the store does not respond.
 func (s Files) Verify(ctx context.Context, field string, list []api.Artifact) error {
 	err := s.Objects.Verify(ctx, list)
 	missing, ok := errors.AsType[*artifacts.MissingError](err)
@@ -78,7 +78,7 @@ func notStored(format string, args ...any) *problem.Error {
 
 var sha256Hex = regexp.MustCompile(`^[0-9a-f]{64}$`)
 
-// CheckContent returns what is wrong with the size and the SHA-256 that a sender announces below field.
+// CheckContent returns what is wrong with the size and the SHA-256 that a sender announces, as errors under field.
 // Sizes are in bytes.
 func CheckContent(field string, size, maxSize int64, sum string) (faults []api.FieldError) {
 	if size < 0 || size > maxSize {

@@ -108,7 +108,8 @@ func (w *Writer) Word(findings []api.AdviceFinding) *Answer {
 	return a
 }
 
-// Reword replaces the text of some advice by the model's if that is ready, or else names the answer to follow.
+// Reword replaces the text of the advice with the model's wording if it is ready. Otherwise it names the pending
+// answer, which the client can follow.
 func (w *Writer) Reword(a *api.Advice) {
 	answer := w.Word(a.Findings)
 	if answer == nil {

@@ -20,7 +20,7 @@ func Of(ctx context.Context, path string) (sum string, size int64, err error) {
 	return Read(ctx, f)
 }
 
-// Read is like Of for everything that r has left.
+// Read is like Of, but hashes the rest of r.
 func Read(ctx context.Context, r io.Reader) (sum string, size int64, err error) {
 	h := sha256.New()
 	if size, err = io.CopyBuffer(h, stoppable{ctx, r}, make([]byte, 256<<10)); err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 )
 
-// Integer is a type in which things are counted.
+// Integer is the constraint for counts.
 type Integer interface{ ~int | ~int32 | ~int64 }
 
 // Bytes formats a size in decimal units with at most three digits: 912 B,

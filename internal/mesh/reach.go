@@ -24,8 +24,8 @@ func (m *Mesh) OnLost(f func(name string)) {
 // maxPings limits the pings per second.
 const maxPings = 256
 
-// keepReaching pings members until they have responded once. memberlist's own probes come too seldom
-// for this: one member per second.
+// keepReaching pings members until they have responded once. memberlist's own probes are too infrequent for
+// this: one member per second.
 func (m *Mesh) keepReaching(ctx context.Context) {
 	for wait.Sleep(ctx, time.Second) == nil {
 		var pinging sync.WaitGroup
@@ -41,7 +41,7 @@ func (m *Mesh) keepReaching(ctx context.Context) {
 	}
 }
 
-// unreached returns the addresses of some members to ping, by name, if anybody wants to know of losses.
+// unreached returns the addresses of some members to ping, by name. It returns none unless OnLost was called.
 func (i *inventory) unreached() map[string]string {
 	i.mu.Lock()
 	defer i.mu.Unlock()

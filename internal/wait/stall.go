@@ -39,7 +39,7 @@ func (s *Stall) Explain(err error) error {
 	return err
 }
 
-// Reader returns a reader of a response body in which each read may take limit. The time between
+// Reader returns a reader of a response body in which each read may take up to limit. The time between
 // two reads does not count, because writing to a disk or a terminal may take any time.
 func (s *Stall) Reader(body io.Reader, limit time.Duration) io.Reader {
 	return &stallReader{s, body, limit}

@@ -1,4 +1,4 @@
-// Package wait has the ways of waiting that several packages need. It knows nothing about what they wait for.
+// Package wait has the sleeps and timeouts that several packages share. It knows nothing about what they wait for.
 package wait
 
 import (

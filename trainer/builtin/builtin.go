@@ -1,4 +1,4 @@
-// Package builtin has the table of the built-in stages, and previews what they make of a dataset. It knows
+// Package builtin has the table of the built-in stages, and previews how they would read a dataset. It knows
 // nothing about the command line or the mesh.
 package builtin
 

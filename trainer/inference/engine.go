@@ -136,7 +136,7 @@ func (e *engine) run() {
 	}
 }
 
-// admit adds waiting requests to active until it has limit.
+// admit moves waiting requests to active until there are limit of them.
 func (e *engine) admit(active []*request, limit int) []*request {
 	for len(active) < limit {
 		select {

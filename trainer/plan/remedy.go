@@ -5,8 +5,8 @@ import "github.com/tunemesh/tunemesh/api/contract"
 // highestRate is the highest automatic learning rate.
 const highestRate = 0.002
 
-// Remedy returns what to do about an alarm of a training run with this learning rate, and the settings that do it,
-// by their paths. It returns nothing for other codes. A rate of 0 means that it is unknown.
+// Remedy returns what to do about an alarm of a training run with this learning rate, and the settings to
+// change, keyed by path. It returns nothing for other codes. A rate of 0 means that it is unknown.
 func Remedy(code string, rate float64) (fix string, settings map[string]any) {
 	slower := "lower the learning rate to a third"
 	if rate > highestRate {
