@@ -3,6 +3,7 @@ package assistant
 import (
 	"cmp"
 	_ "embed"
+	"encoding/json"
 	"regexp"
 	"slices"
 	"strings"
@@ -121,10 +122,32 @@ func ownFinding(lines []Line, e *api.StageError, s Settings) api.AdviceFinding {
 			continue
 		}
 		cite(&f.Evidence, l)
-		// A stage can write anything into its events.
-		if _, err := contract.ParseConfig(l.Patch, true); change == nil && len(l.Patch) > 0 && err == nil {
-			f.ConfigPatch = l.Patch
+		if patch := remediesIn(l.Patch); change == nil && patch != nil {
+			f.ConfigPatch = patch
 		}
 	}
 	return f
+}
+
+// remedies are the settings that a stage may advise to change.
+var remedies = []string{
+	"preprocessing.max_length", "training.base_precision", "training.batch_size", "training.engine", "training.gradient_accumulation",
+	"training.learning_rate", "training.method", "training.packing_tokens", "training.rank", "training.sharding", "training.workers",
+}
+
+// remediesIn returns the part of a stage's patch that may be advised, or nil. A stage can write anything into its
+// events, such as a patch that keeps personal data, and users apply advice with one click.
+func remediesIn(patch json.RawMessage) json.RawMessage {
+	var sections map[string]map[string]json.RawMessage
+	if _, err := contract.ParseConfig(patch, true); err != nil || json.Unmarshal(patch, &sections) != nil {
+		return nil
+	}
+	settings := map[string]any{}
+	for _, path := range remedies {
+		section, name, _ := strings.Cut(path, ".")
+		if value, ok := sections[section][name]; ok {
+			settings[path] = value
+		}
+	}
+	return contract.Patch(settings)
 }
