@@ -36,7 +36,7 @@ type AdviceFinding struct {
 // AdviceEvidence says where the facts of a finding are.
 type AdviceEvidence struct {
 	Events  []uint64 `json:"events,omitempty" doc:"numbers of the job's events"`
-	Steps   []int64  `json:"steps,omitempty" doc:"steps of the training"`
+	Steps   []int64  `json:"steps,omitempty" doc:"training steps"`
 	Lines   []int    `json:"lines,omitempty" doc:"lines of the given log, counted from 1"`
 	Rows    []int64  `json:"rows,omitempty" doc:"rows of the data, counted from 1; a header is row 1"`
 	Columns []string `json:"columns,omitempty"`
@@ -97,7 +97,7 @@ type ConfigAdvice struct {
 type ModelChoice struct {
 	Model       string  `json:"model" example:"smollm2"`
 	Parameters  int64   `json:"parameters"`
-	Seconds     float64 `json:"seconds,omitempty" doc:"expected duration of the training; absent if it is unknown"`
+	Seconds     float64 `json:"seconds,omitempty" doc:"expected duration of the training run; absent if it is unknown"`
 	MemoryBytes int64   `json:"memory_bytes,omitempty"`
 	Note        string  `json:"note" doc:"what speaks for or against it"`
 	Better      bool    `json:"better,omitempty" doc:"it usually gives better results than the suggested model, and is trained in time too"`

@@ -238,7 +238,7 @@ func TestAMissingFolderIsRefusedAndAFailureIsReported(t *testing.T) {
 	}
 }
 
-// The status says which server does not answer, also when the others have lost their quorum.
+// The status says which server does not respond, also when the others have lost their quorum.
 func TestTheStatusNamesAServerThatIsDown(t *testing.T) {
 	t.Parallel()
 	_, second, admin := pair(t)

@@ -179,11 +179,11 @@ func TestServersThatFindEachOtherBootstrapOneCluster(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 
-	// Servers do not answer a caller without the secret.
+	// Servers refuse a caller without the secret.
 	wrong := newPeers(nil, "guess")
 	defer wrong.close()
 	if _, silent := all[0].greet(ctx, addresses[1:], wrong); len(silent) != 2 {
-		t.Errorf("a caller with the wrong secret got an answer; silent: %v", silent)
+		t.Errorf("a caller with the wrong secret got a response; silent: %v", silent)
 	}
 
 	var mu sync.Mutex

@@ -69,7 +69,7 @@ func TestAServerStartsWithoutItsObjectStoreAndRecoversWhenItAnswers(t *testing.T
 		t.Fatal(err)
 	}
 
-	// The second bundled model is new, so it must be stored once the object store answers.
+	// The second bundled model is new, so it must be stored once the object store responds.
 	c.Models["second"] = controlplane.BundledModel{Files: fstest.MapFS{"config.json": {Data: []byte(`{"architectures":["Qwen3ForCausalLM"]}`)}}}
 	second := open(t, c)
 	defer second.Close()

@@ -43,7 +43,7 @@ func TestRaftAcceptsNoEntriesFromStrangers(t *testing.T) {
 	}
 	last, err := appendEntries(0)
 	if err == nil {
-		t.Error("the server answered a stranger's heartbeat")
+		t.Error("the server responded to a stranger's heartbeat")
 		_, err = appendEntries(last+1, &raft.Log{Index: last + 1, Term: term, Type: raft.LogCommand, Data: entry})
 		t.Logf("appending an entry: %v", err)
 	}

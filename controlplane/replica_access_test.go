@@ -14,7 +14,7 @@ import (
 )
 
 // A read replica refuses a token as soon as it is revoked. Once it is removed from the cluster, it learns
-// of no revocation, so it answers nothing any more, and accepts no data.
+// of no revocation, so it serves nothing anymore, and accepts no data.
 func TestAReadReplicaKnowsWhoHasAccess(t *testing.T) {
 	t.Parallel()
 	store := startStore(t, t.TempDir())
@@ -97,7 +97,7 @@ func TestAReadReplicaKnowsWhoHasAccess(t *testing.T) {
 			break
 		}
 		if time.Since(began) > 20*time.Second {
-			t.Errorf("a removed replica still answers a revoked token: %s", text)
+			t.Errorf("a removed replica still accepts a revoked token: %s", text)
 			break
 		}
 		time.Sleep(200 * time.Millisecond)

@@ -186,7 +186,7 @@ func TestACommandToAddAServerIsRefusedWhileTheObjectStoreIsEmbedded(t *testing.T
 	}
 }
 
-// Changing the object store restarts the servers with the new one. One that does not answer is
+// Changing the object store restarts the servers with the new one. One that does not respond is
 // refused, and nothing changes.
 func TestTheObjectStoreOfAClusterCanBeChanged(t *testing.T) {
 	t.Parallel()
@@ -198,7 +198,7 @@ func TestTheObjectStoreOfAClusterCanBeChanged(t *testing.T) {
 	s := open(t, c)
 	admin, done := user(t, s)
 	if _, err := admin.ChangeStores(t.Context(), api.StoresChange{S3: &api.ObjectStore{Endpoint: "127.0.0.1:1", AccessKey: "a", SecretKey: "b"}}); err == nil || !strings.Contains(err.Error(), "127.0.0.1:1") {
-		t.Errorf("an object store that does not answer: got %v, want an error that names it", err)
+		t.Errorf("an object store that does not respond: got %v, want an error that names it", err)
 	}
 	to := store.Config()
 	got, err := admin.ChangeStores(t.Context(), api.StoresChange{S3: &api.ObjectStore{Endpoint: to.Endpoint, AccessKey: to.AccessKey, SecretKey: to.SecretKey}})

@@ -22,7 +22,7 @@ func (s *stream) setCut(cut bool) {
 	s.closeConns()
 }
 
-// A leader without a connection to the others acknowledges no writes and answers no reads. After
+// A leader without a connection to the others acknowledges no writes and serves no reads. After
 // the network has healed, all servers have the writes that the new leader acknowledged meanwhile.
 func TestAnIsolatedLeaderAcknowledgesNoWritesAndAnswersNoReads(t *testing.T) {
 	t.Parallel()
@@ -71,7 +71,7 @@ func TestAnIsolatedLeaderAcknowledgesNoWritesAndAnswersNoReads(t *testing.T) {
 				default:
 				}
 				if err := old.ConsistentRead(ctx); err == nil {
-					t.Error("a leader without a quorum answered a read")
+					t.Error("a leader without a quorum served a read")
 					return
 				}
 				time.Sleep(time.Millisecond)

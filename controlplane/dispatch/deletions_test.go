@@ -23,7 +23,7 @@ func (r *remover) Remove(_ context.Context, d state.Deletion) (files, bytes int6
 	defer r.mu.Unlock()
 	r.calls = append(r.calls, string(d.Kind)+" "+d.ID)
 	if r.broken {
-		return 1, 10, errors.New("the store does not answer")
+		return 1, 10, errors.New("the store does not respond")
 	}
 	return 1, 10, nil
 }

@@ -492,7 +492,7 @@ func TestOnlyTheLeaderAnswers(t *testing.T) {
 	}
 	n := api.Node{ID: "n1"}
 	if d.FillNode(&n); n.Status != api.NodeUnseen || d.WaitReason("j", "a") != "" {
-		t.Error("a follower returned an answer")
+		t.Error("a follower returned a result")
 	}
 }
 

@@ -33,7 +33,7 @@ func join(t *testing.T, agent *client.Client) {
 		t.Fatal(err)
 	}
 	if reply.Node.ID != nodeName || reply.HeartbeatInterval <= 0 || reply.LeaseTTL <= reply.HeartbeatInterval || reply.Protocol != api.ProtocolVersion {
-		t.Errorf("registration answers %+v", reply)
+		t.Errorf("registration returns %+v", reply)
 	}
 	beat(t, agent)
 }
@@ -45,7 +45,7 @@ func beat(t *testing.T, agent *client.Client, fences ...uint64) api.HeartbeatRep
 		t.Fatal(err)
 	}
 	if !reply.Registered {
-		t.Errorf("heartbeat answers %+v", reply)
+		t.Errorf("heartbeat returns %+v", reply)
 	}
 	return reply
 }

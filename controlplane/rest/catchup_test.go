@@ -38,7 +38,7 @@ func TestALeaderAnswersWhenItHasCaughtUp(t *testing.T) {
 	raft := &newborn{}
 	f := follow(t, m, raft)
 	if resp := f.get(t, "/api/v1/datasets", nil); resp.StatusCode != 200 {
-		t.Errorf("a leader that has caught up answers %s", resp.Status)
+		t.Errorf("a leader that has caught up returns %s", resp.Status)
 	}
 
 	s, err := rest.New(rest.Config{Raft: raft, Store: empty, Events: m.events, Objects: m.store, Dispatch: dispatch.New(dispatch.Config{Store: empty})})
@@ -52,6 +52,6 @@ func TestALeaderAnswersWhenItHasCaughtUp(t *testing.T) {
 	raft.behind.Store(true)
 	var p api.Problem
 	if resp := f.get(t, "/api/v1/datasets", &p); resp.StatusCode != 503 || p.Type != api.ProblemNotLeader {
-		t.Errorf("a leader that could not catch up answers %s %+v", resp.Status, p)
+		t.Errorf("a leader that could not catch up returns %s %+v", resp.Status, p)
 	}
 }

@@ -57,7 +57,7 @@ func TestAChatGoesThroughTheAgent(t *testing.T) {
 		t.Errorf("%v: %+v", err, d)
 	}
 	if _, err := user.Chat(t.Context(), d.ID, api.ChatRequest{Messages: []api.ChatMessage{{Role: "user", Content: "hello"}}}, func(string) {}); err == nil || !strings.Contains(err.Error(), "stopped") {
-		t.Errorf("a stopped deployment answers: %v", err)
+		t.Errorf("a stopped deployment responds: %v", err)
 	}
 }
 

@@ -26,7 +26,7 @@ func several(n int, text string) string {
 
 // effort is what one request has cost.
 type effort struct {
-	status, answer int // the size of the answer in bytes
+	status, answer int // the size of the response in bytes
 	cpu            time.Duration
 	allocated      uint64
 }
@@ -50,7 +50,7 @@ func (m *mesh) effortOf(t *testing.T, role api.Role, method, path, body string) 
 	began := cpuTime(t)
 	resp, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Do(req)
 	if err != nil {
-		t.Fatalf("no answer after %s of CPU time: %.200v", cpuTime(t)-began, err)
+		t.Fatalf("no response after %s of CPU time: %.200v", cpuTime(t)-began, err)
 	}
 	defer resp.Body.Close()
 	n, _ := io.Copy(io.Discard, resp.Body)
@@ -94,7 +94,7 @@ func TestASmallRequestCostsLittle(t *testing.T) {
 			}
 			e := m.effortOf(t, role, "POST", c.path, c.body)
 			if e.status/100 != 4 || e.cpu > 200*time.Millisecond+10*plain.cpu || e.allocated > 64<<20 || e.answer > 32<<10 {
-				t.Errorf("status %d after %s of CPU time (a plain body takes %s), %d MB allocated, an answer of %d kB",
+				t.Errorf("status %d after %s of CPU time (a plain body takes %s), %d MB allocated, a response of %d kB",
 					e.status, e.cpu, plain.cpu, e.allocated>>20, e.answer>>10)
 			}
 		})
@@ -112,6 +112,6 @@ func TestACurveThatIsNamedTwiceIsSentOnce(t *testing.T) {
 	}
 	_, text := m.read(t, "GET", "/api/v1/metrics?job="+several(50, a.JobID)+"&name="+several(50, "loss"), m.tokens[api.RoleViewer], "")
 	if n := strings.Count(text, `"name":"loss"`); n != 1 {
-		t.Errorf("the answer has %d curves, want 1", n)
+		t.Errorf("the response has %d curves, want 1", n)
 	}
 }

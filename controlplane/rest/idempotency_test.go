@@ -61,7 +61,7 @@ func TestRepeatsAtTheSameTimeMakeOneToken(t *testing.T) {
 		all.Wait()
 		slices.Sort(codes)
 		if len(seen) != 1 || codes[6] != 200 || codes[7] != 201 {
-			t.Errorf("%s: %d tokens, answers %v", name, len(seen), codes)
+			t.Errorf("%s: %d tokens, responses %v", name, len(seen), codes)
 		}
 		if code, _ := m.keyed(t, m.tokens[api.RoleAdmin], "k", api.TokenRequest{Role: api.RoleNode, MaxUses: 4}); code != 422 {
 			t.Errorf("%s: another body: %d", name, code)

@@ -190,7 +190,7 @@ func TestFailedWritesHaveTheRightStatusAndOutcome(t *testing.T) {
 			t.Errorf("%v: %s %+v", c.err, resp.Status, p)
 		}
 		if c.status == 500 && strings.Contains(p.Error(), "surprise") {
-			t.Errorf("the answer shows what is inside: %v", &p)
+			t.Errorf("the response shows what is inside: %v", &p)
 		}
 	}
 }

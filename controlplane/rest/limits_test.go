@@ -53,7 +53,7 @@ func TestWrongTokensAreCountedAndSlowedDown(t *testing.T) {
 		}
 	}
 	if statuses[http.StatusUnauthorized] < 50 || statuses[http.StatusTooManyRequests] == 0 {
-		t.Errorf("answers by status: %v, want 401 first, then 429", statuses)
+		t.Errorf("responses by status: %v, want 401 first, then 429", statuses)
 	}
 	// Others at the same address, such as agents behind the same router, are not affected.
 	if status := m.status(t, http.MethodGet, "/api/v1/jobs", m.tokens[api.RoleViewer], ""); status != http.StatusOK {

@@ -128,7 +128,7 @@ func TestJobConfigsShowNoSecrets(t *testing.T) {
 	if want := strings.Replace(string(config), "s3cret-a", "(hidden)", 1); string(got.Config) != want {
 		t.Errorf("the config is shown as %s, want %s", got.Config, want)
 	}
-	// Submitting the answer again must not train with "(hidden)" as the secret.
+	// Submitting the response again must not train with "(hidden)" as the secret.
 	again := got.JobSpec
 	again.ID = ""
 	_, err = user.SubmitJob(t.Context(), again)

@@ -17,7 +17,7 @@ const (
 	password = "correct horse battery"
 )
 
-// ask sends a request with a JSON body and a token, and reads the answer into out.
+// ask sends a request with a JSON body and a token, and reads the response into out.
 func (m *mesh) ask(t *testing.T, method, path, token string, body, out any) int {
 	t.Helper()
 	data, err := json.Marshal(body)

@@ -42,7 +42,7 @@ func TestALargeFileOfAnAttemptIsUploadedInParts(t *testing.T) {
 	}
 	up := do(api.MultipartBegin, req)
 	if up.UploadID == "" || up.Done || len(up.Parts) > 0 || up.File.Key == "" {
-		t.Fatalf("begin answers %+v", up)
+		t.Fatalf("begin returns %+v", up)
 	}
 	req.UploadID = up.UploadID
 	notStored := func(err error) bool {
@@ -69,7 +69,7 @@ func TestALargeFileOfAnAttemptIsUploadedInParts(t *testing.T) {
 	}
 	for range 2 { // a client repeats the request if the response is lost
 		if got := do(api.MultipartComplete, req); !got.Done {
-			t.Errorf("complete answers %+v", got)
+			t.Errorf("complete returns %+v", got)
 		}
 	}
 	if got := do(api.MultipartBegin, req); !got.Done {

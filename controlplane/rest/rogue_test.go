@@ -42,7 +42,7 @@ func TestARogueNodeCannotTouchTheAttemptsOfOthers(t *testing.T) {
 }
 
 // A page of another site can send requests from a visitor's browser, with the visitor's cookie if the
-// browser is old. It must neither change anything nor read an answer.
+// browser is old. It must neither change anything nor read a response.
 func TestAPageOfAnotherSiteCanDoNothing(t *testing.T) {
 	m := newMesh(t)
 	b := &browser{m: m, origin: m.url}
@@ -82,7 +82,7 @@ func TestAPageOfAnotherSiteCanDoNothing(t *testing.T) {
 				t.Errorf("%s %s with %v: %s", method, path, headers, resp.Status)
 			}
 			if allowed := resp.Header.Get("Access-Control-Allow-Origin"); allowed != "" {
-				t.Errorf("%s %s lets pages of %s read its answer", method, path, allowed)
+				t.Errorf("%s %s lets pages of %s read its response", method, path, allowed)
 			}
 		}
 		// The browser asks before it sends other requests, and must get no permission.

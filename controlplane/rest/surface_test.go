@@ -131,7 +131,7 @@ func TestListsThatGrowHavePages(t *testing.T) {
 	}
 }
 
-// status sends a request and returns the answer's status. Streams are not read.
+// status sends a request and returns the response's status. Streams are not read.
 func (m *mesh) status(t *testing.T, method, p, token, body string) int {
 	t.Helper()
 	resp := m.send(t, method, p, token, body)

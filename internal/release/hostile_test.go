@@ -42,10 +42,10 @@ func TestAServerThatAnswersGarbageOrNothingIsRefused(t *testing.T) {
 		answer http.HandlerFunc
 		want   string
 	}{
-		"a login page":      {func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("<html>Log in")) }, "is not a signature"},
-		"an endless answer": {func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(make([]byte, 2*maxList)) }, "is larger than"},
-		"endless redirects": {func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, r.URL.Path, http.StatusFound) }, "redirects"},
-		"silence":           {func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }, "has sent nothing for"},
+		"a login page":        {func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("<html>Log in")) }, "is not a signature"},
+		"an endless response": {func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(make([]byte, 2*maxList)) }, "is larger than"},
+		"endless redirects":   {func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, r.URL.Path, http.StatusFound) }, "redirects"},
+		"silence":             {func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }, "has sent nothing for"},
 		"silence after a few bytes": {func(w http.ResponseWriter, r *http.Request) {
 			_, _ = w.Write([]byte("x"))
 			_ = http.NewResponseController(w).Flush()

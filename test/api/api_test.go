@@ -162,7 +162,7 @@ func wantAdapter(t *testing.T, printed string) {
 	}
 }
 
-// TestEveryOperation sends valid and invalid requests to every operation of the document. No answer
+// TestEveryOperation sends valid and invalid requests to every operation of the document. No response
 // may be a server error, or one that the document does not describe.
 func TestEveryOperation(t *testing.T) {
 	tools := tools(t)

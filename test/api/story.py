@@ -35,6 +35,6 @@ while job.state in ("pending", "running"):
 assert job.state == "succeeded", job.reason
 
 for file in list_artifacts.sync(job.id, client=client, stage="training").items:
-    with urllib.request.urlopen(file.url) as answer:
-        assert len(answer.read()) == file.size
+    with urllib.request.urlopen(file.url) as response:
+        assert len(response.read()) == file.size
     print(file.name)

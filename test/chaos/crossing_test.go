@@ -124,7 +124,7 @@ func aTraining(c *crosser) (*planned, error) {
 	return c.submit(p)
 }
 
-// anUpload repeats the upload until it is answered.
+// anUpload repeats the upload until it gets a response.
 func anUpload(c *crosser) (*planned, error) {
 	data := fmt.Sprintf("text,label\nrow of %s,a\nrow,b\n", time.Now().Format(time.RFC3339Nano))
 	return nil, c.mesh.eventually(30*time.Second, func() error {

@@ -25,7 +25,7 @@ func (m *mesh) gossip(t *testing.T) map[string]string {
 		}
 		var g api.Gossip
 		if err := json.Unmarshal([]byte(text), &g); err != nil || g.Name != s.name {
-			t.Fatalf("%s answers as %q: %v\n%s", s.name, g.Name, err, text)
+			t.Fatalf("%s responds as %q: %v\n%s", s.name, g.Name, err, text)
 		}
 		var names []string
 		for _, k := range g.Members {

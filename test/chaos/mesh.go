@@ -179,7 +179,7 @@ func (m *mesh) startStores() error {
 			}
 			return err
 		}); err != nil {
-			return fmt.Errorf("%s does not answer: %w", a, err)
+			return fmt.Errorf("%s does not respond: %w", a, err)
 		}
 	}
 	return nil

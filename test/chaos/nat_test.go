@@ -106,7 +106,7 @@ func TestAnAgentBehindNATIsAFullMember(t *testing.T) {
 }
 
 // The router between an agent and the mesh is switched off and on and has forgotten all
-// connections, so both ends wait for answers that never come. The node must not be marked as lost.
+// connections, so both ends wait for responses that never come. The node must not be marked as lost.
 // Its events must continue, and it must start new stages and learn of a cancel.
 func TestANodeBehindNATSurvivesARestartOfItsRouter(t *testing.T) {
 	needsMesh(t)
@@ -200,7 +200,7 @@ func (m *mesh) joinByPaste(t *testing.T, name string, at *member) *member {
 	return a
 }
 
-// cannotBeDialed checks that a port which answers the router answers nobody else, neither at the
+// cannotBeDialed checks that a port which accepts the router accepts nobody else, neither at the
 // router's address nor at its own.
 func (m *mesh) cannotBeDialed(t *testing.T, router, inside string) {
 	t.Helper()
@@ -367,7 +367,7 @@ func (w *nodeWatch) end(t *testing.T) {
 	t.Helper()
 	w.stop()
 	<-w.ended
-	t.Logf("status in %d answers of %s: %v", w.answers, time.Since(w.began).Round(time.Second), w.changes)
+	t.Logf("status in %d responses of %s: %v", w.answers, time.Since(w.began).Round(time.Second), w.changes)
 	for _, l := range w.lost {
 		t.Errorf("a working node was marked as lost: %s", l)
 	}
@@ -377,6 +377,6 @@ func (w *nodeWatch) end(t *testing.T) {
 		}
 	}
 	if w.answers < 20 {
-		t.Errorf("got only %d answers", w.answers)
+		t.Errorf("got only %d responses", w.answers)
 	}
 }

@@ -167,7 +167,7 @@ func (m *mesh) roll(t *testing.T, binary string, members ...*member) {
 		}
 		if err := m.eventually(20*time.Second, func() error {
 			if m.scrape(t.Context(), s) == nil {
-				return fmt.Errorf("%s does not answer yet", s.name)
+				return fmt.Errorf("%s does not respond yet", s.name)
 			}
 			return nil
 		}); err != nil {

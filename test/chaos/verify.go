@@ -212,7 +212,7 @@ func (w *workload) fetch(ctx context.Context, a api.Artifact) error {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("the object store answers %s", resp.Status)
+		return fmt.Errorf("the object store returns %s", resp.Status)
 	}
 	if got, n, err := filehash.Read(ctx, resp.Body); err != nil || got != a.SHA256 || n != a.Size {
 		return fmt.Errorf("%d bytes with SHA-256 %s, the manifest says %d and %s (%v)", n, got, a.Size, a.SHA256, err)

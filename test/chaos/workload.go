@@ -133,7 +133,7 @@ func (w *workload) anyServer(random *rand.Rand) string {
 
 const askLimit = 6 * time.Second
 
-// client works on registers and jobs as fast as it gets answers, at most fifty times a second.
+// client works on registers and jobs as fast as it gets responses, at most fifty times a second.
 func (w *workload) client(ctx context.Context, number int, random *rand.Rand) {
 	for ctx.Err() == nil {
 		if w.paused.Load() {

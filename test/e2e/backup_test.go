@@ -41,7 +41,7 @@ func TestALostClusterIsRestoredFromItsBackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	dead := leader(list)
-	if out, err := c.cliAt("https://"+c.http[dead], "login"); err != nil || !strings.Contains(out, "If it does not answer") {
+	if out, err := c.cliAt("https://"+c.http[dead], "login"); err != nil || !strings.Contains(out, "If it does not respond") {
 		t.Errorf("login prints %q %v", out, err)
 	}
 	c.servers[dead].stop(syscall.SIGKILL)
@@ -52,7 +52,7 @@ func TestALostClusterIsRestoredFromItsBackup(t *testing.T) {
 		if err == nil {
 			err = json.Unmarshal([]byte(out), &s)
 		}
-		if err == nil && s.Leader != "" && s.Leader != dead && strings.Contains(out, "server "+dead+" does not answer") {
+		if err == nil && s.Leader != "" && s.Leader != dead && strings.Contains(out, "server "+dead+" does not respond") {
 			break
 		}
 		if time.Now().After(deadline) {

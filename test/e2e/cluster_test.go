@@ -407,7 +407,7 @@ func (c *cluster) joinAndLeave() {
 		p, ok := named(list, "s4")
 		return ok && p.Suffrage == api.Voter && len(list) == 4
 	})
-	// It must answer requests and sign certificates like the others.
+	// It must serve requests and sign certificates like the others.
 	if _, err := c.cliAt("https://"+c.http["s4"], "job", "list"); err != nil {
 		t.Error(err)
 	}

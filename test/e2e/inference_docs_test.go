@@ -60,7 +60,7 @@ func (d *documented) run(line string) string {
 	return string(out)
 }
 
-// serve starts a service and waits until it answers. It returns the output so far; the service
+// serve starts a service and waits until it responds. It returns the output so far; the service
 // ends with the test.
 func (d *documented) serve(line, addr string) string {
 	d.t.Helper()

@@ -160,7 +160,7 @@ func (o *observed) startPrometheus(program string) {
 		"--web.listen-address", address, "--enable-feature=native-histograms")
 }
 
-// ask calls the API of Prometheus and decodes the data in its answer.
+// ask calls the API of Prometheus and decodes the data in its response.
 func (o *observed) ask(path string, query url.Values, out any) error {
 	resp, err := http.Get(o.prometheus + "/api/v1/" + path + "?" + query.Encode())
 	if err != nil {

@@ -98,7 +98,7 @@ func TestAClusterIsRecoveredFromOneServersDisk(t *testing.T) {
 		t.Errorf("recovering a running server: exit code %d\n%s", code, out)
 	}
 	c.servers["s1"].stop(os.Interrupt)
-	if out, code := c.recover("s1", "--yes"); code != 4 || !strings.Contains(out, " answers at https://") {
+	if out, code := c.recover("s1", "--yes"); code != 4 || !strings.Contains(out, " responds at https://") {
 		t.Errorf("recovering while the other servers are up: exit code %d\n%s", code, out)
 	}
 	c.start(c.servers["s1"])
@@ -111,7 +111,7 @@ func TestAClusterIsRecoveredFromOneServersDisk(t *testing.T) {
 		}
 	}
 	if out, err := c.cliAt("https://"+c.http["s1"], "job", "list"); err == nil {
-		t.Errorf("one of three servers answers as if it were the leader: %s", out)
+		t.Errorf("one of three servers responds as if it were the leader: %s", out)
 	}
 	c.servers["s1"].stop(os.Interrupt)
 

@@ -58,7 +58,7 @@ func TestReadReplicasComeAndGo(t *testing.T) {
 	if got, err := own.Dataset(t.Context(), ds.ID); err != nil || got.ID != ds.ID {
 		t.Errorf("the replica does not know its own upload: %v", err)
 	}
-	if out, err := c.cliAt("https://"+c.http["r1"], "status"); err != nil || strings.Contains(out, "Server r2 does not answer") || !strings.Contains(out, "replica, gone") {
+	if out, err := c.cliAt("https://"+c.http["r1"], "status"); err != nil || strings.Contains(out, "Server r2 does not respond") || !strings.Contains(out, "replica, gone") {
 		t.Errorf("status prints %s, %v", out, err)
 	}
 	c.start(c.servers[leader(list)])

@@ -463,7 +463,7 @@ func (r *redisServer) start() {
 	if err := r.cmd.Start(); err != nil {
 		r.t.Fatal(err)
 	}
-	until(r.t, "Redis answers", func() bool { return strings.HasPrefix(r.command("PING"), "+PONG") })
+	until(r.t, "Redis responds", func() bool { return strings.HasPrefix(r.command("PING"), "+PONG") })
 }
 
 func (r *redisServer) command(command string) string {

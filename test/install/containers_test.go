@@ -67,7 +67,7 @@ func everythingInContainers(t *testing.T) {
 		healthy(t, s)
 	}
 	if out := command(t, "", "curl", "-s", "-o", "/dev/null", "-w", "%{http_code}", "--user", "minioadmin:minioadmin", "--aws-sigv4", "aws:amz:us-east-1:s3", "http://localhost:9000/"); out != "403" {
-		t.Errorf("MinIO answers its default password with %s", out)
+		t.Errorf("MinIO responds to its default password with %s", out)
 	}
 	if out := command(t, "", "podman", "exec", "tunemesh_redis_1", "redis-cli", "keys", "*"); !strings.Contains(out, "NOAUTH") {
 		t.Errorf("Redis needs no password: %s", out)

@@ -2,7 +2,7 @@
 # Builds images with the names of those in deploy/compose.yaml, for machines that reach no registry. The
 # programs in them are the real ones, from Debian's packages (redis-server, prometheus, busybox, curl)
 # and conda-forge (minio-server, ollama). Nobody packages Grafana's server: its image only checks the
-# files that Grafana would get, and answers on its port.
+# files that Grafana would get, and responds on its port.
 set -euo pipefail
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

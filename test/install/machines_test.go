@@ -125,7 +125,7 @@ ip -n %[1]s link set lo up`, name, m.prefix, m.address(i))
 			case <-time.After(200 * time.Millisecond):
 			}
 			if time.Now().After(deadline) {
-				m.t.Fatalf("machine %d does not answer: %v: %s", i, err, out)
+				m.t.Fatalf("machine %d does not respond: %v: %s", i, err, out)
 			}
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/tunemesh/tunemesh/api"
 )
 
-// Answer is an HTTP answer, or an error in its place.
+// Answer is an HTTP response, or an error in its place.
 type Answer struct {
 	Status int
 	Body   []byte
@@ -61,7 +61,7 @@ func Ask(ctx context.Context, hc *http.Client, token, server, method, path strin
 	defer resp.Body.Close()
 	a := Answer{Status: resp.StatusCode}
 	if a.Body, err = io.ReadAll(resp.Body); err != nil {
-		// The status says what happened, but the answer's body is lost.
+		// The status says what happened, but the response's body is lost.
 		return Answer{Err: err, Unknown: true}
 	}
 	if a.Status/100 == 2 {
@@ -81,14 +81,14 @@ func Ask(ctx context.Context, hc *http.Client, token, server, method, path strin
 	return a
 }
 
-// Decode parses an answer's body.
+// Decode parses a response's body.
 func Decode[T any](a Answer) (T, error) {
 	var out T
 	if a.Err != nil {
 		return out, a.Err
 	}
 	if err := json.Unmarshal(a.Body, &out); err != nil {
-		return out, fmt.Errorf("decode answer: %w", err)
+		return out, fmt.Errorf("decode response: %w", err)
 	}
 	return out, nil
 }

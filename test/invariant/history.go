@@ -27,7 +27,7 @@ type Input struct {
 	Value bool   // for a write
 }
 
-// Output is the answer to an operation.
+// Output is the response to an operation.
 type Output struct {
 	// Unknown: the write may or may not have taken effect, now or later.
 	Unknown bool
@@ -178,7 +178,7 @@ func step(s thing, in Input, out Output) (bool, thing) {
 	return false, s
 }
 
-// see updates the state with what an answer showed of a job or dataset.
+// see updates the state with what a response showed of a job or dataset.
 func (s thing) see(out Output) (bool, thing) {
 	if out.Phase == absent { // a dataset
 		return true, s
@@ -198,7 +198,7 @@ type History struct {
 	mu    sync.Mutex
 	begin time.Time
 	ops   []porcupine.Operation
-	// unknown counts writes without an answer.
+	// unknown counts writes without a response.
 	unknown int
 }
 

@@ -165,7 +165,7 @@ func (r *run) stage(ctx context.Context, n *node, a api.Assignment) {
 	}
 	r.mu.Lock()
 	if a.Stage.Name == "s0" {
-		// The next stage may be assigned before this report is answered.
+		// The next stage may be assigned before this report gets its response.
 		r.ended[a.JobID] = time.Now()
 	}
 	r.mu.Unlock()
@@ -264,7 +264,7 @@ func (r *run) submit() []string {
 	})
 }
 
-// saturate makes all clients submit as fast as they get answers.
+// saturate makes all clients submit as fast as they get responses.
 func (r *run) saturate() []string {
 	var took delays
 	end := time.Now().Add(r.profile.saturation)

@@ -93,7 +93,7 @@ func TestOnlyAnUnreachablePyPISkipsTheTests(t *testing.T) {
 	}
 }
 
-// pip must recognize an index that does not answer.
+// pip must recognize an index that does not respond.
 func TestAnUnreachablePackageIndexIsRecognized(t *testing.T) {
 	if os.Getenv("TUNEMESH_MODELS") != "1" {
 		t.Skip("calls pip, which takes seconds: run make suite NAME=models")

@@ -29,7 +29,7 @@ const (
 	cutUp      fault = "upload cut"
 	stallUp    fault = "upload stalled"
 	flipUp     fault = "byte of an upload flipped"
-	lost       fault = "done, but the answer lost"
+	lost       fault = "done, but the response lost"
 	late       fault = "delayed"
 	cutDown    fault = "download cut"
 	stallDown  fault = "download stalled"
@@ -160,7 +160,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	resp, err := p.forward(r, f, h)
 	if err != nil || f == lost {
 		if resp != nil {
-			_, _ = io.Copy(io.Discard, resp.Body) // the store has done it, but the answer is lost
+			_, _ = io.Copy(io.Discard, resp.Body) // the store has done it, but the response is lost
 			resp.Body.Close()
 		}
 		panic(http.ErrAbortHandler)
@@ -192,7 +192,7 @@ func (p *proxy) note(r *http.Request, f fault) func() {
 	}
 }
 
-// refuse answers without asking the store.
+// refuse responds without contacting the store.
 func refuse(w http.ResponseWriter, r *http.Request, f fault) {
 	code, reason := http.StatusServiceUnavailable, "SlowDown"
 	switch f {

@@ -68,7 +68,7 @@ func Start(t testing.TB) *Server {
 			return s
 		}
 		if time.Now().After(deadline) {
-			t.Fatal("the server does not answer after 20 s")
+			t.Fatal("the server does not respond after 20 s")
 		}
 	}
 }

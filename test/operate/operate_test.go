@@ -88,7 +88,7 @@ func (l *lab) cluster() {
 	token := l.path("s1", "var/lib/tunemesh/controlplane/admin.token")
 	l.eventually("the first server has tokens", time.Minute, func() error { _, err := os.Stat(token); return err })
 	l.write(l.path(desk, "home/admin.token"), string(must(os.ReadFile(token))))
-	l.eventually("the cluster answers", time.Minute, func() error { _, err := l.try(login); return err })
+	l.eventually("the cluster responds", time.Minute, func() error { _, err := l.try(login); return err })
 	for _, c := range commands(t, "cluster.md", "Manage the servers") {
 		l.run(c)
 	}
@@ -220,7 +220,7 @@ func (l *lab) loseAllServers() {
 		}
 	}
 	login := commands(l.t, "cluster.md", "Start a cluster")[2]
-	l.eventually("the new cluster answers", time.Minute, func() error { _, err := l.try(login); return err })
+	l.eventually("the new cluster responds", time.Minute, func() error { _, err := l.try(login); return err })
 	for _, c := range commands(l.t, "cluster.md", "Restore") {
 		if strings.Contains(c, "restore") {
 			c += " --yes"

@@ -109,7 +109,7 @@ func (a *agent) live(ctx context.Context, l *agentLife) error {
 	}
 	for member.Credential == "" {
 		if member.Credential, err = enrol(ctx); err != nil {
-			a.mesh.log.Warn("this node is not taken yet", "agent", a.name, "err", err)
+			a.mesh.log.Warn("this node is not taken yet", "node", a.name, "error", err)
 			if !sleep(ctx, 2*time.Second) {
 				return ctx.Err()
 			}
@@ -125,7 +125,7 @@ func (a *agent) live(ctx context.Context, l *agentLife) error {
 		Dir: dir, Name: a.name, Version: "simulated", Executable: "simulate", Launcher: launches{a.machine, dir, l.process}, HTTP: web,
 		PollSpools: true, FlushInterval: time.Second, ProbeInterval: 15 * time.Second, MinFreeBytes: 1,
 		GPULoads: a.gpuLoads, Detect: a.detect,
-		Logger: a.mesh.log.With("agent", a.name),
+		Logger: a.mesh.log.With("node", a.name),
 	}, watchedClient{c, a})
 	if err != nil {
 		return err

@@ -16,7 +16,7 @@ import (
 )
 
 // clients use the mesh: they submit and cancel jobs, read them back, write and read registers, and
-// read events. The answers form the history.
+// read events. The responses form the history.
 type clients struct {
 	mesh    *mesh
 	history *invariant.History
@@ -267,7 +267,7 @@ func (c *clients) publish(number int, r *rand.Rand) {
 	c.mu.Unlock()
 }
 
-// get reads a job. The error is a problem document, or says that there was no answer.
+// get reads a job. The error is a problem document, or says that there was no response.
 func (c *clients) get(number int, j *job, server string) (api.JobDetail, error) {
 	called := c.history.Now()
 	a := c.ask(server, http.MethodGet, "/api/v1/jobs/"+j.id, nil)

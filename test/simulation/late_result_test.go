@@ -39,7 +39,7 @@ func (x *nemesis) cutNextResult(f fault) {
 	select {
 	case a := <-m.results:
 		undo := m.cut([]string{a.host.name}, m.hostNames(), true)
-		m.log.Info("FAULT", "what", f.String(), "agent", a.name)
+		m.log.Info("FAULT", "what", f.String(), "node", a.name)
 		x.count(f)
 		time.Sleep(f.holds)
 		m.log.Info("UNDO", "what", f.String())

@@ -128,7 +128,7 @@ func (m *mesh) died(l *serverLife, why error) {
 	if s.running() != l || l.process.isDead() {
 		return
 	}
-	m.log.Warn("a server ended itself", "server", s.id, "err", why)
+	m.log.Warn("a server ended itself", "server", s.id, "error", why)
 	if !errors.Is(why, consensus.ErrStalled) {
 		m.fail("%s shut itself down: %v", s.id, why)
 	}

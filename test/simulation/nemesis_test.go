@@ -159,7 +159,7 @@ func (x *nemesis) handOver() (undo func()) {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
 		if err := l.raft.TransferLeadership(ctx, ""); err != nil && !errors.Is(err, consensus.ErrNotLeader) {
-			x.mesh.log.Debug("no hand-over", "err", err)
+			x.mesh.log.Debug("no hand-over", "error", err)
 		}
 	})
 	return func() {}

@@ -16,7 +16,7 @@ type plant struct {
 	forgottenEntries uint64
 	// staleFences makes the leader accept a report of an old attempt for the current one.
 	staleFences bool
-	// staleReads makes each server answer reads from its own state.
+	// staleReads makes each server serve reads from its own state.
 	staleReads bool
 	// forgetfulLauncher makes restarted agents lose their running stages.
 	forgetfulLauncher bool

@@ -140,7 +140,7 @@ func (s *server) start() error {
 	l.work.Go(func() {
 		l.raft.WhileLeading(ctx, func(term context.Context) {
 			for err := l.prepare(term); err != nil && term.Err() == nil; err = l.prepare(term) {
-				log.Warn("not prepared yet", "err", err)
+				log.Warn("not prepared yet", "error", err)
 				sleep(term, 300*time.Millisecond)
 			}
 			_ = l.dispatch.Run(term)
@@ -206,7 +206,7 @@ func (s *server) kill(machine bool) {
 	s.mu.Unlock()
 	s.ending.Go(func() {
 		if err := l.close(); err != nil {
-			s.mesh.log.Debug("a dead server was cleared away", "server", s.id, "err", err)
+			s.mesh.log.Debug("a dead server was cleared away", "server", s.id, "error", err)
 		}
 	})
 }

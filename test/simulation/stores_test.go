@@ -21,7 +21,7 @@ import (
 )
 
 // stores are the object store and the event store, on their own host. They lose nothing, but
-// requests and answers can get lost on the way.
+// requests and responses can get lost on the way.
 type stores struct {
 	process *process
 	server  *http.Server
@@ -66,7 +66,7 @@ func (s *stores) get(key string) ([]byte, bool) {
 	return data, ok
 }
 
-// serve answers presigned links.
+// serve handles presigned links.
 func (s *stores) serve(w http.ResponseWriter, r *http.Request) {
 	key := strings.TrimPrefix(r.URL.Path, "/")
 	switch r.Method {
@@ -99,17 +99,17 @@ type objectsOf struct {
 // storeTime is how long a server waits for a store.
 const storeTime = 5 * time.Second
 
-// visit does something at the store, including the way there and back. If only the answer is lost,
+// visit does something at the store, including the way there and back. If only the response is lost,
 // it still happened.
 func visit(ctx context.Context, p *process, do func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, storeTime)
 	defer cancel()
 	if err := p.hop(ctx, storeHost, false); err != nil {
-		return fmt.Errorf("the store does not answer: %w", err)
+		return fmt.Errorf("the store does not respond: %w", err)
 	}
 	err := do()
 	if hop := p.hop(ctx, storeHost, true); hop != nil {
-		return fmt.Errorf("the store does not answer: %w", hop)
+		return fmt.Errorf("the store does not respond: %w", hop)
 	}
 	return err
 }

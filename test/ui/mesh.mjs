@@ -47,8 +47,8 @@ export class Mesh {
   async visit(browser, path) {
     const origin = `http://127.0.0.1:${this.ports[0]}`;
     const context = await browser.newContext({ viewport: { width: 1280, height: 900 } });
-    const answer = await context.request.post(`${origin}/api/v1/auth/session`, { data: { token: await this.token() }, headers: { Origin: origin } });
-    if (!answer.ok()) throw new Error(`the token does not sign in: ${answer.status()} ${await answer.text()}`);
+    const response = await context.request.post(`${origin}/api/v1/auth/session`, { data: { token: await this.token() }, headers: { Origin: origin } });
+    if (!response.ok()) throw new Error(`the token does not sign in: ${response.status()} ${await response.text()}`);
     const page = await context.newPage();
     page.setDefaultTimeout(60_000);
     await page.goto(origin + path);
@@ -70,13 +70,13 @@ export class Mesh {
 
   async send(method, path, body) {
     const file = typeof body === "string";
-    const answer = await fetch(`http://127.0.0.1:${this.ports[0]}/api/v1${path}`, {
+    const response = await fetch(`http://127.0.0.1:${this.ports[0]}/api/v1${path}`, {
       method,
       headers: { Authorization: `Bearer ${await this.token()}`, ...(body !== undefined && { "Content-Type": file ? "application/octet-stream" : "application/json" }) },
       body: body === undefined || file ? body : JSON.stringify(body),
     });
-    if (!answer.ok) throw new Error(`${method} ${path}: ${answer.status} ${await answer.text()}`);
-    return answer.json();
+    if (!response.ok) throw new Error(`${method} ${path}: ${response.status} ${await response.text()}`);
+    return response.json();
   }
 
   /** Kills the server as a crash would. */

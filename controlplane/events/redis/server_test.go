@@ -64,7 +64,7 @@ func (s *server) start() {
 		}
 	}
 	text, _ := os.ReadFile(filepath.Join(s.dir, "log"))
-	s.t.Fatalf("redis-server does not answer: %s", text)
+	s.t.Fatalf("redis-server does not respond: %s", text)
 }
 
 // tell sends one inline command and returns the start of the response.
