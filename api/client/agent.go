@@ -90,7 +90,7 @@ func (c *Client) ReportCheckpoint(ctx context.Context, fence uint64, r api.Check
 }
 
 // ReportAttempt reports the start or the end of an attempt. It may be repeated. If the attempt
-// is no longer current, IsStale is true for the error.
+// is no longer current, the error is an api.ProblemStaleFence.
 func (c *Client) ReportAttempt(ctx context.Context, fence uint64, r api.AttemptReport) error {
 	return c.do(ctx, call{method: http.MethodPost, path: attemptPath(fence, "report"), body: r}, nil)
 }

@@ -214,13 +214,6 @@ func backOff(ctx context.Context, n int, atLeast time.Duration) error {
 
 func backoff(n int) time.Duration { return min(firstBackoff<<min(n, 10), maxBackoff) }
 
-// IsStale reports whether a call failed because its attempt is no longer current. The agent
-// must then stop the attempt's process and discard it.
-func IsStale(err error) bool {
-	p, ok := errors.AsType[*api.Problem](err)
-	return ok && p.Type == api.ProblemStaleFence
-}
-
 // IsNotFound reports whether a call failed because something does not exist.
 func IsNotFound(err error) bool {
 	p, ok := errors.AsType[*api.Problem](err)

@@ -178,10 +178,10 @@ func TestAnAgentRunsAJob(t *testing.T) {
 		}
 	}
 	report.Output = json.RawMessage(`{"rows":2}`)
-	if err := agent.ReportAttempt(t.Context(), a.Fence, report); !client.IsStale(err) {
+	if err := agent.ReportAttempt(t.Context(), a.Fence, report); !isStale(err) {
 		t.Errorf("another report after the end: %v", err)
 	}
-	if _, err := agent.RequestUploads(t.Context(), a.Fence, api.UploadRequest{}); !client.IsStale(err) {
+	if _, err := agent.RequestUploads(t.Context(), a.Fence, api.UploadRequest{}); !isStale(err) {
 		t.Errorf("uploads after the end: %v", err)
 	}
 
@@ -356,7 +356,7 @@ func TestACancelledAttemptUploadsALastCheckpoint(t *testing.T) {
 	if err := agent.ReportCheckpoint(t.Context(), a.Fence, api.CheckpointReport{Name: "step_7", Files: saved}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := agent.RequestUploads(t.Context(), a.Fence, api.UploadRequest{Files: []api.UploadFile{{Name: "x", SHA256: sum(nil)}}}); !client.IsStale(err) {
+	if _, err := agent.RequestUploads(t.Context(), a.Fence, api.UploadRequest{Files: []api.UploadFile{{Name: "x", SHA256: sum(nil)}}}); !isStale(err) {
 		t.Errorf("an artifact of a cancelled attempt: %v", err)
 	}
 	if err := agent.ReportAttempt(t.Context(), a.Fence, api.AttemptReport{State: api.AttemptCancelled}); err != nil {
@@ -368,7 +368,7 @@ func TestACancelledAttemptUploadsALastCheckpoint(t *testing.T) {
 	if stale := beat(t, agent, a.Fence).Stale; len(stale) != 1 {
 		t.Errorf("the attempt is not stale after its end: %v", stale)
 	}
-	if err := agent.ReportCheckpoint(t.Context(), a.Fence, api.CheckpointReport{Name: "step_7", Files: saved}); !client.IsStale(err) {
+	if err := agent.ReportCheckpoint(t.Context(), a.Fence, api.CheckpointReport{Name: "step_7", Files: saved}); !isStale(err) {
 		t.Errorf("a checkpoint after the end: %v", err)
 	}
 	if _, err := user.ResumeJob(t.Context(), job.ID); err != nil {
@@ -390,7 +390,7 @@ func TestAnUnknownFenceIsStale(t *testing.T) {
 		}(),
 	} {
 		var p *api.Problem
-		if !client.IsStale(err) || !errors.As(err, &p) || p.Status != http.StatusGone {
+		if !isStale(err) || !errors.As(err, &p) || p.Status != http.StatusGone {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -400,4 +400,10 @@ func TestAnUnknownFenceIsStale(t *testing.T) {
 	if reply, err := agent.Heartbeat(t.Context(), nodeName, api.Heartbeat{}); err != nil || reply.Registered {
 		t.Errorf("heartbeat of a node that did not register: %+v, %v", reply, err)
 	}
+}
+
+// isStale reports whether a call failed because its attempt is no longer current.
+func isStale(err error) bool {
+	p, ok := errors.AsType[*api.Problem](err)
+	return ok && p.Type == api.ProblemStaleFence
 }

@@ -78,7 +78,7 @@ func TestALargeFileOfAnAttemptIsUploadedInParts(t *testing.T) {
 	if err := agent.ReportAttempt(t.Context(), a.Fence, api.AttemptReport{State: api.AttemptSucceeded, Artifacts: []api.Artifact{up.File}}); err != nil {
 		t.Error(err)
 	}
-	if _, err := agent.Multipart(t.Context(), a.Fence, api.MultipartBegin, req); !client.IsStale(err) {
+	if _, err := agent.Multipart(t.Context(), a.Fence, api.MultipartBegin, req); !isStale(err) {
 		t.Errorf("begun after the end: %v", err)
 	}
 }
