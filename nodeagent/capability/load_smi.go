@@ -88,32 +88,6 @@ func parseROCmLoads(out []byte) ([]api.GPULoad, error) {
 	return loads, nil
 }
 
-// parseMetalLoads parses `ioreg -r -d 1 -w 0 -c IOAccelerator`. Each accelerator has a
-// dictionary PerformanceStatistics on one line. Apple's GPUs do not report a temperature there.
-func parseMetalLoads(out string) []api.GPULoad {
-	var loads []api.GPULoad
-	for line := range strings.Lines(out) {
-		_, dict, ok := strings.Cut(line, `"PerformanceStatistics" = {`)
-		if !ok {
-			continue
-		}
-		l := api.GPULoad{Index: len(loads)}
-		for pair := range strings.SplitSeq(strings.TrimRight(strings.TrimSpace(dict), "}"), ",") {
-			name, value, _ := strings.Cut(pair, "=")
-			switch strings.Trim(name, `" `) {
-			case "Device Utilization %":
-				l.UtilPercent = number(value)
-			case "In use system memory":
-				if n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64); err == nil && n >= 0 {
-					l.MemoryUsedBytes = &n
-				}
-			}
-		}
-		loads = append(loads, l)
-	}
-	return loads
-}
-
 // number parses a measured value. It returns nil if the device does not report one.
 func number(s string) *float64 {
 	v, err := strconv.ParseFloat(strings.TrimSpace(s), 64)
