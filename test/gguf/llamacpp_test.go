@@ -21,6 +21,7 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/lm/tokenizer/bpetrain"
 	"github.com/tunemesh/tunemesh/trainer/lm/weights"
 	"github.com/tunemesh/tunemesh/trainer/lm/weights/gguf"
+	"github.com/tunemesh/tunemesh/trainer/lm/weights/weightstest"
 )
 
 const testdata = "../../trainer/lm/tokenizer/testdata"
@@ -74,7 +75,7 @@ func folder(t *testing.T, config llama, tokenizerJSON []byte, dtype string) stri
 		t.Fatal(err)
 	}
 	rng := rand.New(rand.NewPCG(7, 11))
-	var tensors []weights.Tensor
+	var tensors []weightstest.Tensor
 	for _, spec := range cfg.Tensors() {
 		values := make([]float32, spec.Len())
 		for i := range values {
@@ -95,9 +96,9 @@ func folder(t *testing.T, config llama, tokenizerJSON []byte, dtype string) stri
 		if err := weights.FromF32(data, dtype, values); err != nil {
 			t.Fatal(err)
 		}
-		tensors = append(tensors, weights.Tensor{TensorInfo: weights.TensorInfo{Name: spec.Name, DType: dtype, Shape: spec.Shape}, Data: data})
+		tensors = append(tensors, weightstest.Tensor{TensorInfo: weights.TensorInfo{Name: spec.Name, DType: dtype, Shape: spec.Shape}, Data: data})
 	}
-	if err := weights.WriteFile(filepath.Join(dir, weights.SingleName), tensors, nil); err != nil {
+	if err := weightstest.WriteFile(filepath.Join(dir, weights.SingleName), tensors, nil); err != nil {
 		t.Fatal(err)
 	}
 	return dir

@@ -119,7 +119,7 @@ func speed(b *testing.B, dir string, p model.Precision, prompt []int32) llamacpp
 		b.Fatal(err)
 	}
 	defer f.Close()
-	m, err := model.LoadAs(config, f, p)
+	m, err := model.Load(config, f, p)
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/engine/native"
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
 	"github.com/tunemesh/tunemesh/trainer/lm/weights"
+	"github.com/tunemesh/tunemesh/trainer/lm/weights/weightstest"
 )
 
 // smol is the shape of SmolLM2-135M.
@@ -143,7 +144,7 @@ func writeSmol(b *testing.B, dir string) {
 		b.Fatal(err)
 	}
 	rng := rand.New(rand.NewPCG(1, 2))
-	var tensors []weights.Tensor
+	var tensors []weightstest.Tensor
 	for _, spec := range shape.Tensors() {
 		values := make([]float32, spec.Len())
 		for i := range values {
@@ -156,7 +157,7 @@ func writeSmol(b *testing.B, dir string) {
 		if err := weights.FromF32(data, weights.BF16, values); err != nil {
 			b.Fatal(err)
 		}
-		tensors = append(tensors, weights.Tensor{TensorInfo: weights.TensorInfo{Name: spec.Name, DType: weights.BF16, Shape: spec.Shape}, Data: data})
+		tensors = append(tensors, weightstest.Tensor{TensorInfo: weights.TensorInfo{Name: spec.Name, DType: weights.BF16, Shape: spec.Shape}, Data: data})
 	}
 	batch := make([][]int32, benchRows)
 	for i := range batch {
@@ -173,7 +174,7 @@ func writeSmol(b *testing.B, dir string) {
 			b.Fatal(err)
 		}
 	}
-	if err := weights.WriteFile(filepath.Join(dir, weights.SingleName), tensors, map[string]string{"format": "pt"}); err != nil {
+	if err := weightstest.WriteFile(filepath.Join(dir, weights.SingleName), tensors, map[string]string{"format": "pt"}); err != nil {
 		b.Fatal(err)
 	}
 }

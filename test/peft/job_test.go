@@ -13,6 +13,7 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/data/sample"
 	"github.com/tunemesh/tunemesh/trainer/engine"
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
+	"github.com/tunemesh/tunemesh/trainer/lm/model/modeltest"
 	"github.com/tunemesh/tunemesh/trainer/lm/weights"
 	"github.com/tunemesh/tunemesh/trainer/stage/stagetest"
 	"github.com/tunemesh/tunemesh/trainer/stage/training"
@@ -49,7 +50,7 @@ func llama() model.Config {
 func job(t testing.TB, shape model.Config, config string) contract.Input {
 	t.Helper()
 	in := stagetest.Input(t, "training", "data.csv", []byte("not read"), config)
-	m, err := model.NewRandom(shape, 5)
+	m, err := modeltest.Random(shape, 5)
 	if err != nil {
 		t.Fatal(err)
 	}

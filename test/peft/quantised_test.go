@@ -9,6 +9,7 @@ import (
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/lm/adapter"
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
+	"github.com/tunemesh/tunemesh/trainer/lm/model/modeltest"
 	"github.com/tunemesh/tunemesh/trainer/stage/training"
 	"github.com/tunemesh/tunemesh/trainer/stage/training/history"
 )
@@ -57,7 +58,7 @@ func onTheF32Base(t *testing.T, in contract.Input, want, tolerance float64) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, err := model.NewRandom(llama(), 5) // the same model as in job
+	m, err := modeltest.Random(llama(), 5) // the same model as in job
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -99,7 +99,7 @@ func TestTheModelsFolderIsOneThatTheTrainerReads(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer files.Close()
-	if _, err := model.Load(shape, files); err != nil {
+	if _, err := model.Load(shape, files, model.Stored); err != nil {
 		t.Error(err)
 	}
 	if tok, err := tokenizer.Load(filepath.Join(c.Dir, "tokenizer.json")); err != nil || tok.VocabSize() != shape.VocabSize {

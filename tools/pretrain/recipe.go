@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
+	"github.com/tunemesh/tunemesh/trainer/lm/model/modeltest"
 	"github.com/tunemesh/tunemesh/trainer/lm/optim"
 	"github.com/tunemesh/tunemesh/trainer/lm/tokenizer"
 	"github.com/tunemesh/tunemesh/trainer/lm/tokenizer/bpetrain"
@@ -79,7 +80,7 @@ func Run(ctx context.Context, c Config, corpus Corpus) (Report, error) {
 	if len(train) < c.RowsPerStep || len(held) == 0 {
 		return Report{}, fmt.Errorf("pretrain: the corpus is too small: %d training rows and %d test rows", len(train), len(held))
 	}
-	m, err := model.NewRandom(c.Shape, c.Seed)
+	m, err := modeltest.Random(c.Shape, c.Seed)
 	if err != nil {
 		return Report{}, err
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/lm/tokenizer"
 	"github.com/tunemesh/tunemesh/trainer/lm/weights"
 	"github.com/tunemesh/tunemesh/trainer/lm/weights/gguf"
+	"github.com/tunemesh/tunemesh/trainer/lm/weights/weightstest"
 )
 
 // An imported folder has one file with the same tensors, in every number format, also if the
@@ -135,7 +136,7 @@ func TestTheOutputMatrixIsTiedOnlyIfItEqualsTheEmbedding(t *testing.T) {
 		tensors := s.tensors(weights.BF16)
 		head := s.tensor("lm_head.weight", weights.BF16, s.config["vocab_size"].(int), 64)
 		if equal {
-			head.Data = tensors[slices.IndexFunc(tensors, func(w weights.Tensor) bool { return w.Name == "model.embed_tokens.weight" })].Data
+			head.Data = tensors[slices.IndexFunc(tensors, func(w weightstest.Tensor) bool { return w.Name == "model.embed_tokens.weight" })].Data
 		}
 		s.save(append(slices.Clone(tensors), head, s.tensor("model.layers.0.self_attn.rotary_emb.inv_freq", weights.F32, 16)))
 		d, out := run(t, s.dir, importer.Options{})
@@ -207,7 +208,7 @@ func TestRefusals(t *testing.T) {
 	} {
 		s := newSource(t, "smollm", nil)
 		maps.Copy(s.config, c.change)
-		tensors := []weights.Tensor{}
+		tensors := []weightstest.Tensor{}
 		if !c.unsupported || c.change == nil {
 			tensors = s.tensors(weights.F32)
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/lm/template"
 	"github.com/tunemesh/tunemesh/trainer/lm/tokenizer"
 	"github.com/tunemesh/tunemesh/trainer/lm/weights"
+	"github.com/tunemesh/tunemesh/trainer/lm/weights/weightstest"
 )
 
 const testdata = "../lm/tokenizer/testdata"
@@ -120,7 +121,7 @@ func (s *source) writeJSON(name string, v any) {
 }
 
 // tensors returns random tensors with the shapes of the config.
-func (s *source) tensors(dtype string) []weights.Tensor {
+func (s *source) tensors(dtype string) []weightstest.Tensor {
 	s.t.Helper()
 	raw, err := json.Marshal(s.config)
 	if err != nil {
@@ -130,14 +131,14 @@ func (s *source) tensors(dtype string) []weights.Tensor {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	var out []weights.Tensor
+	var out []weightstest.Tensor
 	for _, spec := range config.Tensors() {
 		out = append(out, s.tensor(spec.Name, dtype, spec.Shape...))
 	}
 	return out
 }
 
-func (s *source) tensor(name, dtype string, shape ...int) weights.Tensor {
+func (s *source) tensor(name, dtype string, shape ...int) weightstest.Tensor {
 	s.t.Helper()
 	values := make([]float32, (model.TensorSpec{Shape: shape}).Len())
 	for i := range values {
@@ -154,12 +155,12 @@ func (s *source) tensor(name, dtype string, shape ...int) weights.Tensor {
 			s.t.Fatal(err)
 		}
 	}
-	return weights.Tensor{TensorInfo: info, Data: data}
+	return weightstest.Tensor{TensorInfo: info, Data: data}
 }
 
 // coarse returns a vector of rounded values. GGUF adds 1 to the norms of Gemma, which is exact
 // for these values.
-func (s *source) coarse(name string, shape ...int) weights.Tensor {
+func (s *source) coarse(name string, shape ...int) weightstest.Tensor {
 	s.t.Helper()
 	w := s.tensor(name, weights.F32, shape...)
 	values := make([]float32, len(w.Data)/4)
@@ -175,21 +176,21 @@ func (s *source) coarse(name string, shape ...int) weights.Tensor {
 	return w
 }
 
-func (s *source) save(tensors []weights.Tensor) *source {
+func (s *source) save(tensors []weightstest.Tensor) *source {
 	s.t.Helper()
-	if err := weights.WriteFile(filepath.Join(s.dir, weights.SingleName), tensors, nil); err != nil {
+	if err := weightstest.WriteFile(filepath.Join(s.dir, weights.SingleName), tensors, nil); err != nil {
 		s.t.Fatal(err)
 	}
 	return s
 }
 
 // saveShards writes the tensors to two files, and the index.
-func (s *source) saveShards(tensors []weights.Tensor) *source {
+func (s *source) saveShards(tensors []weightstest.Tensor) *source {
 	s.t.Helper()
 	index := map[string]string{}
 	for i, name := range []string{"model-00001-of-00002.safetensors", "model-00002-of-00002.safetensors"} {
 		part := tensors[i*len(tensors)/2 : (i+1)*len(tensors)/2]
-		if err := weights.WriteFile(filepath.Join(s.dir, name), part, nil); err != nil {
+		if err := weightstest.WriteFile(filepath.Join(s.dir, name), part, nil); err != nil {
 			s.t.Fatal(err)
 		}
 		for _, t := range part {
@@ -211,7 +212,7 @@ func run(t *testing.T, from string, o importer.Options) (importer.Description, s
 }
 
 // checkTensors checks that the folder has exactly these tensors.
-func checkTensors(t *testing.T, dir string, want []weights.Tensor) {
+func checkTensors(t *testing.T, dir string, want []weightstest.Tensor) {
 	t.Helper()
 	f, err := weights.Open(dir)
 	if err != nil {

@@ -98,7 +98,7 @@ func openAs(dir string, p model.Precision) (*Model, error) {
 	cfg, err = cfg.Untied(files)
 	var m *model.Model
 	if err == nil {
-		m, err = model.LoadAs(cfg, files, p)
+		m, err = model.Load(cfg, files, p)
 	}
 	if err != nil {
 		files.Close()

@@ -54,7 +54,7 @@ func (n *native) load() error {
 		n.dtype = info.DType
 	}
 	c := n.spec.Training
-	if n.model, err = model.LoadAs(n.spec.Shape, n.weights, precision(c)); err != nil {
+	if n.model, err = model.Load(n.spec.Shape, n.weights, precision(c)); err != nil {
 		return &contract.Error{Class: contract.ClassUnsupported, Code: "MODEL_DAMAGED", Message: err.Error(), Field: "model"}
 	}
 	n.model.SetRecompute(n.spec.Recompute)

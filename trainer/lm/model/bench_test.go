@@ -34,7 +34,7 @@ func BenchmarkTrainStep(b *testing.B) {
 		{"smollm2-135m-all-bf16", smolShape(), 16, all, 4, 128, 128, true},
 	} {
 		b.Run(s.name, func(b *testing.B) {
-			m, err := model.Load(s.cfg, bf16Source{s.cfg})
+			m, err := model.Load(s.cfg, bf16Source{s.cfg}, model.Stored)
 			if err != nil {
 				b.Fatal(err)
 			}
@@ -95,7 +95,7 @@ func BenchmarkGenerate(b *testing.B) {
 	}{{"demo", demoShape(), model.Stored}, {"smollm2-135m", smolShape(), model.Stored}, {"smollm2-135m-q8", smolShape(), model.Q8}} {
 		cfg := s.cfg
 		b.Run(s.name, func(b *testing.B) {
-			m, err := model.LoadAs(cfg, bf16Source{cfg}, s.precision)
+			m, err := model.Load(cfg, bf16Source{cfg}, s.precision)
 			if err != nil {
 				b.Fatal(err)
 			}
@@ -184,7 +184,7 @@ func BenchmarkTrainStepByPrecision(b *testing.B) {
 	cfg := smolShape()
 	for _, p := range []model.Precision{model.F32, model.BF16, model.Int8, model.Int4} {
 		b.Run(string(p), func(b *testing.B) {
-			m, err := model.LoadAs(cfg, bf16Source{cfg}, p)
+			m, err := model.Load(cfg, bf16Source{cfg}, p)
 			if err != nil {
 				b.Fatal(err)
 			}

@@ -74,7 +74,7 @@ func hashedModel(t *testing.T, cfg model.Config, e *kernel.Engine) *model.Model 
 		}
 		src[spec.Name] = rawTensor{"BF16", spec.Shape, b}
 	}
-	m, err := model.Load(cfg, src)
+	m, err := model.Load(cfg, src, model.Stored)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -82,7 +82,7 @@ func TestTheDtypeOfFrozenWeightsDoesNotChangeTheResult(t *testing.T) {
 	var want float64
 	var wantGrads []float32
 	for _, dtype := range []string{"F32", "BF16", "F16"} {
-		m, err := model.Load(cfg, checkpoint(cfg, dtype))
+		m, err := model.Load(cfg, checkpoint(cfg, dtype), model.Stored)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -132,13 +132,13 @@ func TestLoadRefusesWhatDoesNotFitTheConfig(t *testing.T) {
 	} {
 		s := checkpoint(cfg, "BF16")
 		c.change(s)
-		if _, err := model.Load(cfg, s); err == nil || !strings.Contains(err.Error(), c.says) {
+		if _, err := model.Load(cfg, s, model.Stored); err == nil || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: error %v, want one that mentions %s", name, err, c.says)
 		}
 	}
 	s := checkpoint(cfg, "BF16")
 	s["lm_head.weight"] = s["model.embed_tokens.weight"] // some tied checkpoints contain it
-	if _, err := model.Load(cfg, s); err != nil {
+	if _, err := model.Load(cfg, s, model.Stored); err != nil {
 		t.Errorf("a redundant head was refused: %v", err)
 	}
 }

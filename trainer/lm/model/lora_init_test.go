@@ -5,11 +5,12 @@ import (
 	"testing"
 
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
+	"github.com/tunemesh/tunemesh/trainer/lm/model/modeltest"
 )
 
 func TestInitialLoRAIsWhatAddLoRAAdds(t *testing.T) {
 	for _, targets := range [][]string{{"all-linear"}, {"q_proj", "down_proj"}} {
-		m, err := model.NewRandom(tiny(true), 3)
+		m, err := modeltest.Random(tiny(true), 3)
 		if err != nil {
 			t.Fatal(err)
 		}

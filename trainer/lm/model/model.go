@@ -3,7 +3,6 @@ package model
 import (
 	"fmt"
 	"math"
-	"math/rand/v2"
 
 	"github.com/tunemesh/tunemesh/trainer/lm/kernel"
 )
@@ -83,13 +82,9 @@ type Model struct {
 	work     workspace
 }
 
-// Load builds a model from the weights in src. Every tensor of the config must exist with
-// its exact shape. Other tensors are an error, except for a redundant lm_head of tied
-// models and rotary caches.
-func Load(cfg Config, src Source) (*Model, error) { return LoadAs(cfg, src, Stored) }
-
-// LoadAs is like Load, but converts the weights to precision p.
-func LoadAs(cfg Config, src Source, p Precision) (*Model, error) {
+// Load builds a model from the weights in src, converted to precision p. Every tensor of the config must exist
+// with its exact shape. Other tensors are an error, except for a redundant lm_head of tied models and rotary caches.
+func Load(cfg Config, src Source, p Precision) (*Model, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
@@ -113,39 +108,6 @@ func LoadAs(cfg Config, src Source, p Precision) (*Model, error) {
 		if !known[name] {
 			return nil, fmt.Errorf("model: unexpected tensor %s: %s with this config.json does not have it", name, cfg.arch().name)
 		}
-	}
-	return build(cfg, got), nil
-}
-
-// NewRandom returns an untrained model with float32 weights. Weights are normally
-// distributed with standard deviation 0.02; those that write to the residual stream are
-// scaled by 1/√(2·layers), as in GPT-2. Gains are one and biases zero.
-func NewRandom(cfg Config, seed uint64) (*Model, error) {
-	if err := cfg.Validate(); err != nil {
-		return nil, err
-	}
-	rng := rand.New(rand.NewPCG(seed, 0x74756e656d657368))
-	got := map[string]weights{}
-	one := float32(1)
-	if cfg.arch().plusOne {
-		one = 0
-	}
-	for _, spec := range cfg.Tensors() {
-		w := make([]float32, spec.Len())
-		std := 0.02
-		if isResidual(spec.Name) {
-			std /= math.Sqrt(2 * float64(cfg.NumLayers))
-		}
-		for i := range w {
-			switch {
-			case isBias(spec.Name):
-			case len(spec.Shape) == 1:
-				w[i] = one
-			default:
-				w[i] = float32(rng.NormFloat64() * std)
-			}
-		}
-		got[spec.Name] = weights{f32: w}
 	}
 	return build(cfg, got), nil
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
+	"github.com/tunemesh/tunemesh/trainer/lm/model/modeltest"
 )
 
 // tiny returns a shape that is small enough for finite differences over every element. Its
@@ -48,7 +49,7 @@ func families() map[string]model.Config {
 // gradient.
 func randomModel(t *testing.T, cfg model.Config, seed uint64) *model.Model {
 	t.Helper()
-	m, err := model.NewRandom(cfg, seed)
+	m, err := modeltest.Random(cfg, seed)
 	if err != nil {
 		t.Fatal(err)
 	}

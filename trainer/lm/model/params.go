@@ -2,7 +2,6 @@ package model
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/tunemesh/tunemesh/trainer/lm/kernel"
 )
@@ -166,10 +165,3 @@ func (m *Model) mergeLinear(lin *linear) []float32 {
 	}
 	return out
 }
-
-// isResidual reports whether a weight writes to the residual stream.
-func isResidual(name string) bool {
-	return strings.HasSuffix(name, "o_proj.weight") || strings.HasSuffix(name, "down_proj.weight")
-}
-
-func isBias(name string) bool { return strings.HasSuffix(name, ".bias") }

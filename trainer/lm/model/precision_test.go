@@ -25,7 +25,7 @@ func source(t *testing.T, m *model.Model) mapSource {
 
 func loadAs(t *testing.T, src model.Source, cfg model.Config, p model.Precision) *model.Model {
 	t.Helper()
-	m, err := model.LoadAs(cfg, src, p)
+	m, err := model.Load(cfg, src, p)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -36,7 +36,7 @@ func (s gaussianSource) Tensor(name string) (string, []int, []byte, error) {
 // activations.
 func rounding(t *testing.T, cfg model.Config, rounds bool) *model.Model {
 	t.Helper()
-	m, err := model.Load(cfg, gaussianSource{bf16Source{cfg}})
+	m, err := model.Load(cfg, gaussianSource{bf16Source{cfg}}, model.Stored)
 	if err != nil {
 		t.Fatal(err)
 	}

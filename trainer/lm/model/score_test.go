@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
+	"github.com/tunemesh/tunemesh/trainer/lm/model/modeltest"
 )
 
 func TestContinuationsScoreLikeWholeSequences(t *testing.T) {
@@ -15,7 +16,7 @@ func TestContinuationsScoreLikeWholeSequences(t *testing.T) {
 }
 
 func checkScores(t *testing.T, cfg model.Config) {
-	m, err := model.NewRandom(cfg, 3)
+	m, err := modeltest.Random(cfg, 3)
 	if err != nil {
 		t.Fatal(err)
 	}

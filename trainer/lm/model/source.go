@@ -8,6 +8,7 @@ import (
 	"unsafe"
 
 	"github.com/tunemesh/tunemesh/trainer/lm/kernel"
+	stored "github.com/tunemesh/tunemesh/trainer/lm/weights"
 )
 
 // Source provides the tensors of a model. weights.File in trainer/lm/weights implements it
@@ -71,21 +72,11 @@ func readTensor(src Source, spec TensorSpec) (weights, error) {
 	if len(data) != n*size {
 		return weights{}, fmt.Errorf("model: tensor %s holds %d bytes, but %v of %s needs %d", spec.Name, len(data), shape, dtype, n*size)
 	}
-	switch dtype {
-	case "BF16":
+	if dtype == "BF16" {
 		return weights{bf16: alias16(data)}, nil
-	case "F32":
-		out := make([]float32, n)
-		for i := range out {
-			out[i] = math.Float32frombits(binary.LittleEndian.Uint32(data[4*i:]))
-		}
-		return weights{f32: out}, nil
 	}
 	out := make([]float32, n)
-	for i := range out {
-		out[i] = fromHalf(binary.LittleEndian.Uint16(data[2*i:]))
-	}
-	return weights{f32: out}, nil
+	return weights{f32: out}, stored.ToF32(out, dtype, data)
 }
 
 // alias16 returns the bytes as uint16, without a copy if alignment and byte order allow it.
@@ -100,18 +91,4 @@ func alias16(data []byte) []uint16 {
 		out[i] = binary.LittleEndian.Uint16(data[2*i:])
 	}
 	return out
-}
-
-// fromHalf converts an IEEE 754 binary16 without loss.
-func fromHalf(h uint16) float32 {
-	sign := uint32(h>>15) << 31
-	exp, frac := uint32(h>>10)&31, uint32(h)&1023
-	switch exp {
-	case 0:
-		v := float32(frac) / (1 << 24)
-		return math.Float32frombits(math.Float32bits(v) | sign)
-	case 31:
-		return math.Float32frombits(sign | 0xff<<23 | frac<<13)
-	}
-	return math.Float32frombits(sign | (exp+112)<<23 | frac<<13)
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
+	"github.com/tunemesh/tunemesh/trainer/lm/model/modeltest"
 )
 
 // stored is a Source with a model's tensors that counts calls of Release.
@@ -49,11 +50,11 @@ func TestStreamedGivesTheLogitsOfTheWholeModel(t *testing.T) {
 	for _, cfg := range []model.Config{base, qwen, gemma} {
 		for _, lora := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, adapter %v", cfg.ModelType, lora), func(t *testing.T) {
-				whole, err := model.NewRandom(cfg, 3)
+				whole, err := modeltest.Random(cfg, 3)
 				if err != nil {
 					t.Fatal(err)
 				}
-				frozen, err := model.NewRandom(cfg, 3)
+				frozen, err := modeltest.Random(cfg, 3)
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/trainer/lm/kernel"
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
+	"github.com/tunemesh/tunemesh/trainer/lm/model/modeltest"
 	"github.com/tunemesh/tunemesh/trainer/lm/optim"
 )
 
@@ -149,7 +150,7 @@ func TestTrainingLearnsAndGenerationRecallsIt(t *testing.T) {
 	for _, e := range []*kernel.Engine{kernel.New(kernel.Pure), kernel.New(kernel.Best())} {
 		cfg := tiny(true)
 		cfg.HiddenSize, cfg.IntermediateSize = 24, 48
-		m, err := model.NewRandom(cfg, 1)
+		m, err := modeltest.Random(cfg, 1)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -250,7 +251,7 @@ func TestAMergedModelComputesWhatTheAdapterComputes(t *testing.T) {
 		}
 		src[spec.Name] = f32Tensor(shape, data)
 	}
-	merged, err := model.Load(m.Config(), src)
+	merged, err := model.Load(m.Config(), src, model.Stored)
 	if err != nil {
 		t.Fatal(err)
 	}

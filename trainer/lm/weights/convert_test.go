@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/tunemesh/tunemesh/trainer/lm/weights"
+	"github.com/tunemesh/tunemesh/trainer/lm/weights/weightstest"
 )
 
 // Every 16-bit number survives the conversion to float32 and back.
@@ -140,7 +141,7 @@ func TestConversionChecksLengths(t *testing.T) {
 
 // Tensors are equal by value, whatever their number formats.
 func TestEqualComparesValues(t *testing.T) {
-	tensor := func(name, dtype string, values ...float32) weights.Tensor {
+	tensor := func(name, dtype string, values ...float32) weightstest.Tensor {
 		info := weights.TensorInfo{Name: name, DType: dtype, Shape: []int{len(values)}}
 		size, err := info.Bytes()
 		if err != nil {
@@ -150,10 +151,10 @@ func TestEqualComparesValues(t *testing.T) {
 		if err := weights.FromF32(data, dtype, values); err != nil {
 			t.Fatal(err)
 		}
-		return weights.Tensor{TensorInfo: info, Data: data}
+		return weightstest.Tensor{TensorInfo: info, Data: data}
 	}
 	dir := t.TempDir()
-	if err := weights.WriteFile(filepath.Join(dir, weights.SingleName), []weights.Tensor{
+	if err := weightstest.WriteFile(filepath.Join(dir, weights.SingleName), []weightstest.Tensor{
 		tensor("a", "F32", 1, 2.5, -3), tensor("same", "F32", 1, 2.5, -3), tensor("half", "BF16", 1, 2.5, -3),
 		tensor("other", "F32", 1, 2.5, 3), tensor("other half", "F16", 1, 2, -3), tensor("longer", "F32", 1, 2.5, -3, 0),
 	}, nil); err != nil {

@@ -62,3 +62,21 @@ func (t TensorInfo) Bytes() (int64, error) {
 	}
 	return n * int64(bits) / 8, nil
 }
+
+// Elements returns the number of values in a tensor of this shape, which must have passed Bytes.
+func Elements(shape []int) int {
+	n := 1
+	for _, d := range shape {
+		n *= d
+	}
+	return n
+}
+
+// Width returns the bytes per value of F32, F16 or BF16.
+func Width(dtype string) int {
+	bits, _ := dtypeBits(dtype)
+	return bits / 8
+}
+
+// TorchNames maps F32, F16 and BF16 to their names in config.json.
+var TorchNames = map[string]string{F32: "float32", F16: "float16", BF16: "bfloat16"}

@@ -23,10 +23,7 @@ func (f *File) Equal(a, b string) (bool, error) {
 	if kindA == kindB {
 		return bytes.Equal(dataA, dataB), nil
 	}
-	n := 1
-	for _, d := range shapeA {
-		n *= d
-	}
+	n := Elements(shapeA)
 	if n == 0 {
 		return true, nil
 	}

@@ -5,9 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
-	"sort"
+	"slices"
 
 	"github.com/tunemesh/tunemesh/trainer/lm/jsonfault"
 )
@@ -94,7 +95,6 @@ func openIndex(path string) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	seen := map[string]bool{}
 	var files []string
 	for tensor, file := range index {
 		// Accept only file names: a path could make this process read any file that
@@ -102,13 +102,10 @@ func openIndex(path string) (*File, error) {
 		if file == "" || file != filepath.Base(file) || !filepath.IsLocal(file) {
 			return nil, fmt.Errorf("weights: index %s: tensor %q: %q is not a file name", path, tensor, file)
 		}
-		if !seen[file] {
-			seen[file] = true
-			files = append(files, filepath.Join(filepath.Dir(path), file))
-		}
+		files = append(files, filepath.Join(filepath.Dir(path), file))
 	}
-	sort.Strings(files)
-	return openShards(files, index)
+	slices.Sort(files)
+	return openShards(slices.Compact(files), index)
 }
 
 func openShards(files []string, want map[string]string) (_ *File, err error) {
@@ -127,9 +124,7 @@ func openShards(files []string, want map[string]string) (_ *File, err error) {
 			return nil, err
 		}
 		f.shards = append(f.shards, s)
-		for k, v := range s.metadata {
-			f.metadata[k] = v
-		}
+		maps.Copy(f.metadata, s.metadata)
 		for _, e := range s.entries {
 			name := e.info.Name
 			if _, dup := f.byName[name]; dup {
@@ -168,23 +163,13 @@ func (f *File) Tensor(name string) (dtype string, shape []int, data []byte, err 
 // Info returns a tensor's description. ok is false if there is no such tensor.
 func (f *File) Info(name string) (_ TensorInfo, ok bool) {
 	e, ok := f.byName[name]
-	if !ok {
-		return TensorInfo{}, false
-	}
-	info := e.info
-	info.Shape = append([]int(nil), info.Shape...)
-	return info, true
+	e.info.Shape = append([]int(nil), e.info.Shape...)
+	return e.info, ok
 }
 
 // Metadata returns the free-form __metadata__ of the headers. If shards have different
 // values for a key, the last shard wins.
-func (f *File) Metadata() map[string]string {
-	m := make(map[string]string, len(f.metadata))
-	for k, v := range f.metadata {
-		m[k] = v
-	}
-	return m
-}
+func (f *File) Metadata() map[string]string { return maps.Clone(f.metadata) }
 
 // Float32 returns one tensor converted to a new float32 slice, and its shape. It
 // returns an error for dtypes other than F32, F16 and BF16.
@@ -193,11 +178,7 @@ func (f *File) Float32(name string) ([]float32, []int, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	n := 1
-	for _, d := range shape {
-		n *= d
-	}
-	out := make([]float32, n)
+	out := make([]float32, Elements(shape))
 	if err := ToF32(out, dtype, data); err != nil {
 		return nil, nil, fmt.Errorf("weights: tensor %q: %w", name, err)
 	}

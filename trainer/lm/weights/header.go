@@ -2,13 +2,14 @@ package weights
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"math"
-	"sort"
+	"slices"
 )
 
 // maxHeaderBytes is the limit of the reference implementation
@@ -44,15 +45,8 @@ func parse(image []byte) ([]entry, map[string]string, error) {
 	}
 	data := image[8+n:]
 
-	sort.Slice(tensors, func(i, j int) bool {
-		a, b := tensors[i], tensors[j]
-		if a.Offsets != b.Offsets {
-			if a.Offsets[0] != b.Offsets[0] {
-				return a.Offsets[0] < b.Offsets[0]
-			}
-			return a.Offsets[1] < b.Offsets[1]
-		}
-		return a.name < b.name
+	slices.SortFunc(tensors, func(a, b namedTensor) int {
+		return cmp.Or(slices.Compare(a.Offsets[:], b.Offsets[:]), cmp.Compare(a.name, b.name))
 	})
 	entries := make([]entry, 0, len(tensors))
 	at := int64(0)
@@ -149,27 +143,15 @@ func decodeHeader(raw []byte) ([]namedTensor, map[string]string, error) {
 func encodeHeader(tensors []TensorInfo, metadata map[string]string) (head []byte, sizes []int64, err error) {
 	var b bytes.Buffer
 	b.WriteByte('{')
-	put := func(key string, value any) error {
-		k, err := json.Marshal(key)
-		if err != nil {
-			return err
-		}
-		v, err := json.Marshal(value)
-		if err != nil {
-			return err
-		}
+	put := func(key string, value any) {
+		entry, _ := json.Marshal(map[string]any{key: value}) // strings and integers cannot fail
 		if b.Len() > 1 {
 			b.WriteByte(',')
 		}
-		b.Write(k)
-		b.WriteByte(':')
-		b.Write(v)
-		return nil
+		b.Write(entry[1 : len(entry)-1])
 	}
 	if len(metadata) > 0 {
-		if err := put(metadataKey, metadata); err != nil {
-			return nil, nil, err
-		}
+		put(metadataKey, metadata)
 	}
 	seen := map[string]bool{metadataKey: true}
 	at := int64(0)
@@ -189,9 +171,7 @@ func encodeHeader(tensors []TensorInfo, metadata map[string]string) (head []byte
 		if shape == nil {
 			shape = []int{} // a scalar is [], never null
 		}
-		if err := put(t.Name, headerTensor{t.DType, shape, [2]int64{at, at + size}}); err != nil {
-			return nil, nil, err
-		}
+		put(t.Name, headerTensor{t.DType, shape, [2]int64{at, at + size}})
 		sizes = append(sizes, size)
 		at += size
 	}

@@ -15,3 +15,6 @@ func mapFile(f *os.File, size int) ([]byte, func() error, error) {
 	}
 	return b, func() error { return nil }, nil
 }
+
+// dropPages does nothing where files are not mapped.
+func dropPages([]byte) {}

@@ -17,3 +17,8 @@ func mapFile(f *os.File, size int) ([]byte, func() error, error) {
 	}
 	return b, func() error { return unix.Munmap(b) }, nil
 }
+
+// dropPages tells the system that mapped bytes, which start at a page boundary, are not
+// needed for now. The next read loads them from the file again. An error is harmless:
+// the process only keeps more memory.
+func dropPages(b []byte) { _ = unix.Madvise(b, unix.MADV_DONTNEED) }

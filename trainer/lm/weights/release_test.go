@@ -6,17 +6,18 @@ import (
 	"testing"
 
 	"github.com/tunemesh/tunemesh/trainer/lm/weights"
+	"github.com/tunemesh/tunemesh/trainer/lm/weights/weightstest"
 )
 
 // Released tensors and their neighbors still have the right data.
 func TestReleasedTensorsCanBeReadAgain(t *testing.T) {
-	var tensors []weights.Tensor
+	var tensors []weightstest.Tensor
 	for i, name := range []string{"a", "b", "c"} {
 		data := bytes.Repeat([]byte{byte(i + 1), 7}, 5000)
-		tensors = append(tensors, weights.Tensor{TensorInfo: weights.TensorInfo{Name: name, DType: weights.BF16, Shape: []int{5000}}, Data: data})
+		tensors = append(tensors, weightstest.Tensor{TensorInfo: weights.TensorInfo{Name: name, DType: weights.BF16, Shape: []int{5000}}, Data: data})
 	}
 	path := filepath.Join(t.TempDir(), weights.SingleName)
-	if err := weights.WriteFile(path, tensors, nil); err != nil {
+	if err := weightstest.WriteFile(path, tensors, nil); err != nil {
 		t.Fatal(err)
 	}
 	f, err := weights.Open(path)

@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/tunemesh/tunemesh/trainer/lm/weights"
+	"github.com/tunemesh/tunemesh/trainer/lm/weights/weightstest"
 )
 
 // image returns a safetensors file with the given header text.
@@ -32,8 +33,8 @@ func save(t testing.TB, name string, data []byte) string {
 	return path
 }
 
-func tensor(name, dtype string, shape []int, data []byte) weights.Tensor {
-	return weights.Tensor{TensorInfo: weights.TensorInfo{Name: name, DType: dtype, Shape: shape}, Data: data}
+func tensor(name, dtype string, shape []int, data []byte) weightstest.Tensor {
+	return weightstest.Tensor{TensorInfo: weights.TensorInfo{Name: name, DType: dtype, Shape: shape}, Data: data}
 }
 
 // testdata/reference.safetensors was written by safetensors 0.8 for Python
@@ -80,7 +81,7 @@ func TestReadsTheReferencesFile(t *testing.T) {
 func TestRoundTrip(t *testing.T) {
 	dir := t.TempDir()
 	rapid.Check(t, func(rt *rapid.T) {
-		var want []weights.Tensor
+		var want []weightstest.Tensor
 		for i := range rapid.IntRange(0, 6).Draw(rt, "tensors") {
 			shape := rapid.SliceOfN(rapid.IntRange(0, 4), 0, 3).Draw(rt, "shape")
 			info := weights.TensorInfo{Name: fmt.Sprintf("%d.%s", i, rapid.String().Draw(rt, "name")), DType: rapid.SampledFrom([]string{"F32", "F16", "BF16", "I64", "U8"}).Draw(rt, "dtype"), Shape: shape}
@@ -89,10 +90,10 @@ func TestRoundTrip(t *testing.T) {
 			if err != nil {
 				rt.Fatal(err)
 			}
-			want = append(want, weights.Tensor{TensorInfo: info, Data: rapid.SliceOfN(rapid.Byte(), int(n), int(n)).Draw(rt, "data")})
+			want = append(want, weightstest.Tensor{TensorInfo: info, Data: rapid.SliceOfN(rapid.Byte(), int(n), int(n)).Draw(rt, "data")})
 		}
 		path := filepath.Join(dir, "x.safetensors")
-		if err := weights.WriteFile(path, want, map[string]string{"k": "v"}); err != nil {
+		if err := weightstest.WriteFile(path, want, map[string]string{"k": "v"}); err != nil {
 			rt.Fatal(err)
 		}
 		f, err := weights.Open(path)
@@ -170,11 +171,11 @@ func TestBadFilesAreRefused(t *testing.T) {
 
 func TestShards(t *testing.T) {
 	dir := t.TempDir()
-	for name, ts := range map[string][]weights.Tensor{
+	for name, ts := range map[string][]weightstest.Tensor{
 		"model-00001-of-00002.safetensors": {tensor("a", "U8", []int{1}, []byte{1}), tensor("b", "U8", []int{1}, []byte{2})},
 		"model-00002-of-00002.safetensors": {tensor("c", "U8", []int{1}, []byte{3})},
 	} {
-		if err := weights.WriteFile(filepath.Join(dir, name), ts, nil); err != nil {
+		if err := weightstest.WriteFile(filepath.Join(dir, name), ts, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -226,7 +227,7 @@ func TestWriterIsAllOrNothing(t *testing.T) {
 	for label, feed := range map[string]func(*weights.Writer) error{
 		"too little":   func(w *weights.Writer) error { return w.WriteFloat32("a", []float32{1, 2}) },
 		"wrong order":  func(w *weights.Writer) error { return w.WriteFloat32("b", []float32{1}) },
-		"wrong length": func(w *weights.Writer) error { return w.WriteTensor("a", []byte{1}) },
+		"wrong length": func(w *weights.Writer) error { return w.WriteFloat32("a", []float32{1}) },
 		"too much": func(w *weights.Writer) error {
 			_, err := w.Write(make([]byte, 9))
 			return err

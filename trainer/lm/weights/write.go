@@ -2,27 +2,22 @@ package weights
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/tunemesh/tunemesh/internal/atomicfile"
 )
 
-// Tensor is a tensor with its data, little-endian and row-major.
-type Tensor struct {
-	TensorInfo
-	Data []byte
-}
-
-// Writer writes one safetensors file as a stream. NewWriter takes the descriptions of
-// all tensors; then the data is written one tensor at a time, so only one has to be in
-// memory. Close makes the complete, synced file appear under its name.
+// Writer writes a file of tensors as a stream: first the header, then the data of one tensor at a time, so that only
+// one has to be in memory. Close makes the complete, synced file appear under its name. The first error stays.
 type Writer struct {
 	path  string
 	file  *atomicfile.File
-	done  bool
-	infos []TensorInfo
+	align int64
+	infos []TensorInfo // of the tensors that are not complete
 	sizes []int64
-	next  int   // the tensor that is being written
-	left  int64 // bytes missing from that tensor
+	at    int64 // bytes that the first of them has so far
+	done  bool
 	err   error
 }
 
@@ -31,109 +26,90 @@ type Writer struct {
 // adds {"format": "pt"}, because Hugging Face's loaders refuse a file without it.
 func NewWriter(path string, tensors []TensorInfo, metadata map[string]string) (*Writer, error) {
 	meta := map[string]string{"format": "pt"}
-	for k, v := range metadata {
-		meta[k] = v
-	}
+	maps.Copy(meta, metadata)
 	head, sizes, err := encodeHeader(tensors, meta)
 	if err != nil {
 		return nil, fmt.Errorf("weights: write %s: %w", path, err)
 	}
+	return NewStream(path, head, tensors, sizes, 1)
+}
+
+// NewStream is NewWriter for any format that consists of head and the data of tensors. These have the given sizes in
+// bytes, and each is padded with zeros to a multiple of align.
+func NewStream(path string, head []byte, tensors []TensorInfo, sizes []int64, align int64) (*Writer, error) {
 	f, err := atomicfile.Create(path, 0o644)
 	if err != nil {
 		return nil, fmt.Errorf("weights: write: %w", err)
 	}
-	w := &Writer{path: path, file: f, infos: tensors, sizes: sizes, next: -1}
-	if _, err := f.Write(head); err != nil {
-		w.Abort()
-		return nil, fmt.Errorf("weights: write %s: %w", path, err)
+	w := &Writer{path: path, file: f, align: align, infos: tensors, sizes: sizes}
+	w.put(head)
+	if w.advance(); w.err != nil {
+		return nil, w.Close()
 	}
-	w.advance()
 	return w, nil
 }
 
-// advance moves to the next tensor that is not empty.
-func (w *Writer) advance() {
-	for w.left == 0 && w.next < len(w.infos) {
-		w.next++
-		if w.next < len(w.infos) {
-			w.left = w.sizes[w.next]
-		}
+// fail records the first error, and returns it.
+func (w *Writer) fail(format string, args ...any) error {
+	if w.err == nil {
+		w.err = fmt.Errorf("weights: write %s: %w", w.path, fmt.Errorf(format, args...))
+	}
+	return w.err
+}
+
+func (w *Writer) put(p []byte) {
+	if _, err := w.file.Write(p); err != nil {
+		_ = w.fail("%w", err)
 	}
 }
 
-// Write appends p to the data; p may extend into the next tensor. Write makes Writer an
-// io.Writer, while WriteTensor also checks names and sizes.
+// advance pads a complete tensor and moves to the next one that is not empty.
+func (w *Writer) advance() {
+	for len(w.sizes) > 0 && w.at == w.sizes[0] {
+		w.put(make([]byte, (w.align-w.at%w.align)%w.align))
+		w.infos, w.sizes, w.at = w.infos[1:], w.sizes[1:], 0
+	}
+}
+
+// Write appends p to the data; p may extend into the next tensor.
 func (w *Writer) Write(p []byte) (int, error) {
 	done := 0
-	for len(p) > 0 && w.err == nil {
-		if w.next >= len(w.infos) {
-			w.err = fmt.Errorf("weights: write %s: %d bytes more than described", w.path, len(p))
-			break
+	for done < len(p) && w.err == nil {
+		if len(w.sizes) == 0 {
+			return done, w.fail("%d bytes more than described", len(p)-done)
 		}
-		n := min(int64(len(p)), w.left)
-		if _, err := w.file.Write(p[:n]); err != nil {
-			w.err = fmt.Errorf("weights: write %s: %w", w.path, err)
-			break
-		}
-		done += int(n)
-		p, w.left = p[n:], w.left-n
+		n := min(int64(len(p)-done), w.sizes[0]-w.at)
+		w.put(p[done:][:n])
+		done, w.at = done+int(n), w.at+n
 		w.advance()
 	}
 	return done, w.err
 }
 
-// WriteTensor writes the data of the next tensor.
-func (w *Writer) WriteTensor(name string, data []byte) error {
-	if w.err != nil {
-		return w.err
-	}
-	if len(data) == 0 {
-		return nil // advance skipped it
-	}
-	if w.next >= len(w.infos) || w.infos[w.next].Name != name || w.left != w.sizes[w.next] {
-		w.err = fmt.Errorf("weights: write %s: tensor %q is not the next one", w.path, name)
-		return w.err
-	}
-	if int64(len(data)) != w.left {
-		w.err = fmt.Errorf("weights: write %s: tensor %q has %d bytes, %d were described", w.path, name, len(data), w.left)
-		return w.err
-	}
-	_, err := w.Write(data)
-	return err
-}
-
 // WriteFloat32 converts values to the dtype of the next tensor (F32, F16 or BF16) and
 // writes them.
 func (w *Writer) WriteFloat32(name string, values []float32) error {
-	if w.err != nil {
+	if w.err != nil || len(values) == 0 {
 		return w.err
 	}
-	if len(values) == 0 {
-		return nil
+	if len(w.infos) == 0 || w.infos[0].Name != name || w.at != 0 {
+		return w.fail("tensor %q is not the next one", name)
 	}
-	if w.next >= len(w.infos) || w.infos[w.next].Name != name || w.left != w.sizes[w.next] {
-		w.err = fmt.Errorf("weights: write %s: tensor %q is not the next one", w.path, name)
-		return w.err
-	}
-	dtype := w.infos[w.next].DType
+	dtype := w.infos[0].DType
 	bits, _ := dtypeBits(dtype)
-	if int64(len(values))*int64(bits)/8 != w.left {
-		w.err = fmt.Errorf("weights: write %s: tensor %q has %d values, but %d bytes of %s were described", w.path, name, len(values), w.left, dtype)
-		return w.err
+	if int64(len(values))*int64(bits)/8 != w.sizes[0] {
+		return w.fail("tensor %q has %d values, but %d bytes of %s were described", name, len(values), w.sizes[0], dtype)
 	}
 	const piece = 16 << 10
 	buf := make([]byte, min(len(values), piece)*bits/8)
-	for len(values) > 0 {
-		n := min(len(values), piece)
-		b := buf[:n*bits/8]
-		if err := FromF32(b, dtype, values[:n]); err != nil {
-			w.err = fmt.Errorf("weights: write %s: tensor %q: %w", w.path, name, err)
-			return w.err
+	for part := range slices.Chunk(values, piece) {
+		b := buf[:len(part)*bits/8]
+		if err := FromF32(b, dtype, part); err != nil {
+			return w.fail("tensor %q: %w", name, err)
 		}
 		if _, err := w.Write(b); err != nil {
 			return err
 		}
-		values = values[n:]
 	}
 	return nil
 }
@@ -142,31 +118,25 @@ func (w *Writer) WriteFloat32(name string, values []float32) error {
 // failed, Close removes the file and returns an error. A second Close returns the same
 // error.
 func (w *Writer) Close() error {
-	if w.done {
+	defer w.Abort()
+	if len(w.infos) > 0 {
+		return w.fail("tensor %q lacks %d bytes", w.infos[0].Name, w.sizes[0]-w.at)
+	}
+	if w.err != nil || w.done {
 		return w.err
 	}
-	if w.err == nil && w.next < len(w.infos) {
-		w.err = fmt.Errorf("weights: write %s: tensor %q lacks %d bytes", w.path, w.infos[w.next].Name, w.left)
+	w.done = true
+	if err := w.file.Commit(); err != nil {
+		return w.fail("%w", err)
 	}
-	if w.err == nil {
-		w.done = true
-		if err := w.file.Commit(); err != nil {
-			w.err = fmt.Errorf("weights: write %s: %w", w.path, err)
-		}
-	}
-	w.Abort()
-	return w.err
+	return nil
 }
 
 // Abort removes the unfinished file. After Close it does nothing, so it can be deferred.
 func (w *Writer) Abort() {
-	if w.done {
-		return
-	}
-	w.done = true
-	w.file.Abort()
-	if w.err == nil {
-		w.err = fmt.Errorf("weights: write %s: aborted", w.path)
+	if !w.done {
+		w.file.Abort()
+		_ = w.fail("aborted")
 	}
 }
 
@@ -184,25 +154,6 @@ func WriteFloats(path string, tensors []TensorInfo, value func(name string) ([]f
 			return err
 		}
 		if err := w.WriteFloat32(t.Name, values); err != nil {
-			return err
-		}
-	}
-	return w.Close()
-}
-
-// WriteFile writes a file from tensors in memory.
-func WriteFile(path string, tensors []Tensor, metadata map[string]string) error {
-	infos := make([]TensorInfo, len(tensors))
-	for i, t := range tensors {
-		infos[i] = t.TensorInfo
-	}
-	w, err := NewWriter(path, infos, metadata)
-	if err != nil {
-		return err
-	}
-	defer w.Abort()
-	for _, t := range tensors {
-		if err := w.WriteTensor(t.Name, t.Data); err != nil {
 			return err
 		}
 	}

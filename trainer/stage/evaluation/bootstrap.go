@@ -16,23 +16,14 @@ func resamples(n int) int { return min(Resamples, max(200, 20_000_000/max(1, n))
 // Statistic computes a metric for samples given by their indexes, which can repeat.
 type Statistic func(which []int) float64
 
-// Compare compares a metric of the tuned model with that of the base model and of the baseline,
-// which can be nil, on n samples. The same seed gives the same intervals.
+// compare compares a metric of the tuned model with that of the base model and of the baseline,
+// which can be nil, on some samples. The same seed gives the same intervals. A unit holds
+// samples that are nearly the same. It is drawn as a whole, because it says no more than a single one.
 //
 // The intervals are from a paired bootstrap: the samples are drawn with replacement, the same ones
 // for all, and the metric is computed for each draw (Efron and Tibshirani 1993, ch. 13,
 // percentiles; paired as in Koehn 2004, "Statistical Significance Tests for Machine Translation
 // Evaluation").
-func Compare(metric string, n int, seed uint64, base, tuned, baseline Statistic) contract.Comparison {
-	units := make([][]int, n)
-	for i := range units {
-		units[i] = []int{i}
-	}
-	return compare(metric, units, seed, base, tuned, baseline)
-}
-
-// compare does the same for samples of which some are nearly the same. Each unit of such samples is drawn
-// as a whole, because it says no more than a single one.
 func compare(metric string, units [][]int, seed uint64, base, tuned, baseline Statistic) contract.Comparison {
 	which := slices.Concat(units...)
 	n := len(which)

@@ -18,6 +18,7 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/data/sample"
 	"github.com/tunemesh/tunemesh/trainer/lm/adapter"
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
+	"github.com/tunemesh/tunemesh/trainer/lm/model/modeltest"
 	"github.com/tunemesh/tunemesh/trainer/lm/weights"
 	"github.com/tunemesh/tunemesh/trainer/stage/stagetest"
 	"github.com/tunemesh/tunemesh/trainer/stage/training"
@@ -43,7 +44,7 @@ func tinyShape() model.Config {
 func jobWith(t testing.TB, config string, shape model.Config, train, validation []byte) contract.Input {
 	t.Helper()
 	in := stagetest.Input(t, "training", "data.csv", []byte("not read"), config)
-	m, err := model.NewRandom(shape, 5)
+	m, err := modeltest.Random(shape, 5)
 	if err != nil {
 		t.Fatal(err)
 	}

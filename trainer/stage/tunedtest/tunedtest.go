@@ -17,6 +17,7 @@ import (
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/lm/adapter"
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
+	"github.com/tunemesh/tunemesh/trainer/lm/model/modeltest"
 	"github.com/tunemesh/tunemesh/trainer/lm/template"
 	"github.com/tunemesh/tunemesh/trainer/lm/tokenizer/bpetrain"
 	"github.com/tunemesh/tunemesh/trainer/lm/weights"
@@ -121,7 +122,7 @@ func writeModel(t testing.TB, dir string, corpus []byte, dtype string, change fu
 		RMSNormEps: 1e-5, RopeTheta: 10000, TieWordEmbeddings: true, EOSTokenIDs: model.TokenIDs{end},
 	}
 	change(&cfg)
-	m, err := model.NewRandom(cfg, 7)
+	m, err := modeltest.Random(cfg, 7)
 	if err != nil {
 		t.Fatal(err)
 	}

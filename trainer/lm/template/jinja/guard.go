@@ -164,7 +164,7 @@ func (g *guarded) scope(names []string) {
 func (g *guarded) end(t tag, word string) error {
 	last := len(g.open) - 1
 	if last < 0 || "end"+g.open[last].word != word {
-		return fmt.Errorf("the tag %s closes nothing", word)
+		return fmt.Errorf("the tag %s has no opening tag", word)
 	}
 	b := g.open[last]
 	g.open = g.open[:last]

@@ -47,7 +47,7 @@ func TestCostsAreBounded(t *testing.T) {
 		"a file":                 {"{% include '/etc/passwd' %}", "other files"},
 		"an import":              {"{% import '/etc/passwd' as x %}", "other files"},
 		"not closed":             {"{% if 1 %}", "not closed"},
-		"closes nothing":         {"{% endfor %}", "closes nothing"},
+		"has no opening tag":     {"{% endfor %}", "has no opening tag"},
 		"a bad tag":              {"{{ 'x", "not closed"},
 		"a bad date":             {"{{ strftime_now('%Q') }}", "unknown directive"},
 	} {

@@ -56,7 +56,7 @@ func Encode(s string) string {
 	var b strings.Builder
 	b.Grow(2 * len(s))
 	for i := range len(s) {
-		b.WriteRune(table.runes[s[i]])
+		b.WriteRune(Rune(s[i]))
 	}
 	return b.String()
 }

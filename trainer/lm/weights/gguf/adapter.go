@@ -3,10 +3,9 @@ package gguf
 import (
 	"context"
 	"fmt"
+	"io"
 	"path/filepath"
 	"sort"
-	"strconv"
-	"strings"
 
 	"github.com/tunemesh/tunemesh/trainer/lm/adapter"
 )
@@ -82,15 +81,8 @@ type loraMatrix struct {
 // loraMatrix returns a matrix with its name and order of rows in llama.cpp.
 func (c modelConfig) loraMatrix(t adapter.Tensor) (loraMatrix, error) {
 	module, isB, ok := adapter.Module(t.Name)
-	rest, layer, found := strings.TrimPrefix(module, "model.layers."), 0, false
-	if ok && rest != module {
-		if number, tail, cut := strings.Cut(rest, "."); cut {
-			if n, err := strconv.Atoi(number); err == nil && n >= 0 && n < c.Layers {
-				layer, rest, found = n, tail, true
-			}
-		}
-	}
-	if !found {
+	layer, rest, found := layerOf("model.layers.", module)
+	if !ok || !found || layer >= c.Layers {
 		return loraMatrix{}, fmt.Errorf("tensor %s does not belong to a linear layer of the %d layers", t.Name, c.Layers)
 	}
 	for _, p := range c.projections() {
@@ -116,7 +108,7 @@ func (c modelConfig) loraMatrix(t adapter.Tensor) (loraMatrix, error) {
 	return loraMatrix{}, fmt.Errorf("tensor %s adapts %s, which is not a linear layer of this architecture", t.Name, rest)
 }
 
-func (m loraMatrix) write(w *Writer) error {
+func (m loraMatrix) write(w io.Writer) error {
 	t := m.tensor
 	out := make([]byte, 4*t.Rows*t.Cols)
 	for r := range t.Rows {

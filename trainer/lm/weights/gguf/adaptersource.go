@@ -64,16 +64,9 @@ func (s *AdapterSource) read(baseDir string) error {
 func (s *AdapterSource) add(config modelConfig, info TensorInfo) error {
 	weight, isA := strings.CutSuffix(info.Name, ".weight.lora_a")
 	weight, isB := strings.CutSuffix(weight, ".weight.lora_b")
-	var layer int
-	var name string
-	if rest, ok := strings.CutPrefix(weight, "blk."); ok {
-		number, tail, _ := strings.Cut(rest, ".")
-		if _, err := fmt.Sscanf(number, "%d", &layer); err == nil && fmt.Sprint(layer) == number && layer < config.Layers {
-			name = tail
-		}
-	}
+	layer, name, ok := layerOf("blk.", weight)
 	at := slices.IndexFunc(config.projections(), func(p projection) bool { return p.name == name })
-	if isA == isB || at < 0 {
+	if isA == isB || !ok || layer >= config.Layers || at < 0 {
 		return fmt.Errorf("tensor %s does not belong to a linear layer of the %d layers", info.Name, config.Layers)
 	}
 	p := config.projections()[at]

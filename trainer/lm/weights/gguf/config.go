@@ -60,12 +60,12 @@ type ropeKinds struct {
 
 type ropeConfig struct {
 	Type           string  `json:"rope_type"`
-	OldType        string  `json:"type"`
-	Theta          float64 `json:"rope_theta"`
+	OldType        string  `json:"type,omitempty"`
+	Theta          float64 `json:"rope_theta,omitempty"`
 	Factor         float64 `json:"factor"`
-	LowFreqFactor  float64 `json:"low_freq_factor"`
-	HighFreqFactor float64 `json:"high_freq_factor"`
-	OriginalMax    int     `json:"original_max_position_embeddings"`
+	LowFreqFactor  float64 `json:"low_freq_factor,omitempty"`
+	HighFreqFactor float64 `json:"high_freq_factor,omitempty"`
+	OriginalMax    int     `json:"original_max_position_embeddings,omitempty"`
 }
 
 // idList is a token id or a list of ids in JSON. It is nil if there is none.

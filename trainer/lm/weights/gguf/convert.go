@@ -89,12 +89,7 @@ func (c converter) convert(out []byte, first int) error {
 		wait.Go(func() { errs[k] = c.part(out[from*c.width:to*c.width], first+from) })
 	}
 	wait.Wait()
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return cmp.Or(errs...)
 }
 
 // part converts the rows starting at first until out is full.

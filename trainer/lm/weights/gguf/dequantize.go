@@ -22,7 +22,7 @@ func Dequantize(dst []float32, t Type, src []byte) error {
 	case F32, F16, BF16:
 		return weights.ToF32(dst, name, src)
 	}
-	decode := blockDecoder(t)
+	decode := blockDecoders[t]
 	if decode == nil {
 		return fmt.Errorf("gguf: cannot decode %s: want F32, F16, BF16, Q8_0, Q4_0, Q4_1, Q5_0, Q5_1, Q4_K, Q5_K or Q6_K", name)
 	}
@@ -33,32 +33,15 @@ func Dequantize(dst []float32, t Type, src []byte) error {
 }
 
 // Decodes reports whether Dequantize supports the format.
-func (t Type) Decodes() bool { return t == F32 || t == F16 || t == BF16 || blockDecoder(t) != nil }
+func (t Type) Decodes() bool { return t == F32 || t == F16 || t == BF16 || blockDecoders[t] != nil }
 
 // Quantized reports whether the format has blocks of values with a common scale. Most of their
 // values have no exact 16-bit representation.
 func (t Type) Quantized() bool { _, elems, _, _ := t.layout(); return elems > 1 }
 
-func blockDecoder(t Type) func(dst []float32, b []byte) {
-	switch t {
-	case Q4_0:
-		return decodeQ4_0
-	case Q4_1:
-		return decodeQ4_1
-	case Q5_0:
-		return decodeQ5_0
-	case Q5_1:
-		return decodeQ5_1
-	case Q8_0:
-		return decodeQ8_0
-	case Q4_K:
-		return decodeQ4_K
-	case Q5_K:
-		return decodeQ5_K
-	case Q6_K:
-		return decodeQ6_K
-	}
-	return nil
+var blockDecoders = map[Type]func(dst []float32, b []byte){
+	Q4_0: decodeQ4_0, Q4_1: decodeQ4_1, Q5_0: decodeQ5_0, Q5_1: decodeQ5_1, Q8_0: decodeQ8_0,
+	Q4_K: decodeQ4_K, Q5_K: decodeQ5_K, Q6_K: decodeQ6_K,
 }
 
 // half reads a float16 scale.

@@ -19,6 +19,7 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/lm/tokenizer"
 	"github.com/tunemesh/tunemesh/trainer/lm/weights"
 	"github.com/tunemesh/tunemesh/trainer/lm/weights/gguf"
+	"github.com/tunemesh/tunemesh/trainer/lm/weights/weightstest"
 )
 
 const vocab = 500 // vocabulary size of gpt2.tokenizer.json
@@ -68,7 +69,7 @@ func folder(t testing.TB, c config, shapes map[string][]int, value func(i int) f
 			t.Fatal(err)
 		}
 	}
-	var tensors []weights.Tensor
+	var tensors []weightstest.Tensor
 	for name, shape := range shapes {
 		info := weights.TensorInfo{Name: name, DType: "F32", Shape: shape}
 		n, err := info.Bytes()
@@ -79,9 +80,9 @@ func folder(t testing.TB, c config, shapes map[string][]int, value func(i int) f
 		for i := range int(n / 4) {
 			b = binary.LittleEndian.AppendUint32(b, math.Float32bits(value(i)))
 		}
-		tensors = append(tensors, weights.Tensor{TensorInfo: info, Data: b})
+		tensors = append(tensors, weightstest.Tensor{TensorInfo: info, Data: b})
 	}
-	if err := weights.WriteFile(filepath.Join(dir, weights.SingleName), tensors, nil); err != nil {
+	if err := weightstest.WriteFile(filepath.Join(dir, weights.SingleName), tensors, nil); err != nil {
 		t.Fatal(err)
 	}
 	return dir

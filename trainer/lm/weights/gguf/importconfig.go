@@ -1,9 +1,11 @@
 package gguf
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"math"
+	"reflect"
 	"slices"
 	"strconv"
 
@@ -22,42 +24,23 @@ func (m metadata) text(key string) (string, bool) {
 // integer returns a value of any integer type. It also accepts a list of equal integers,
 // which some converters write for head_count_kv.
 func (m metadata) integer(key string) (int, bool) {
-	v, ok := m.f.Value(key)
-	if !ok {
-		return 0, false
-	}
-	var n int64
-	switch v := v.(type) {
-	case uint8:
-		n = int64(v)
-	case int8:
-		n = int64(v)
-	case uint16:
-		n = int64(v)
-	case int16:
-		n = int64(v)
-	case uint32:
-		n = int64(v)
-	case int32:
-		n = int64(v)
-	case int64:
-		n = v
-	case uint64:
-		n = int64(min(v, math.MaxInt64))
-	case []uint32:
-		if len(v) == 0 || slices.Min(v) != slices.Max(v) {
-			return 0, false
+	value, _ := m.f.Value(key)
+	v := reflect.ValueOf(value)
+	if v.Kind() == reflect.Slice && v.Len() > 0 {
+		for _, other := range v.Seq2() {
+			if !other.Equal(v.Index(0)) {
+				return 0, false
+			}
 		}
-		n = int64(v[0])
-	case []int32:
-		if len(v) == 0 || slices.Min(v) != slices.Max(v) {
-			return 0, false
-		}
-		n = int64(v[0])
-	default:
-		return 0, false
+		v = v.Index(0)
 	}
-	return int(n), true
+	switch {
+	case v.CanInt():
+		return int(v.Int()), true
+	case v.CanUint():
+		return int(min(v.Uint(), math.MaxInt64)), true
+	}
+	return 0, false
 }
 
 func (m metadata) float(key string) (float64, bool) {
@@ -283,50 +266,39 @@ func (c modelConfig) json(v vocabulary, dtype string) ([]byte, error) {
 	default:
 		eos = ends
 	}
-	type scaling struct {
-		Type           string  `json:"rope_type"`
-		Factor         float64 `json:"factor"`
-		LowFreqFactor  float64 `json:"low_freq_factor,omitempty"`
-		HighFreqFactor float64 `json:"high_freq_factor,omitempty"`
-		OriginalMax    int     `json:"original_max_position_embeddings,omitempty"`
-	}
-	var rope *scaling
-	if r := c.RopeScaling; r != nil {
-		rope = &scaling{r.Type, r.Factor, r.LowFreqFactor, r.HighFreqFactor, r.OriginalMax}
-	}
 	out := struct {
-		Architectures    []string `json:"architectures"`
-		ModelType        string   `json:"model_type"`
-		HiddenAct        string   `json:"hidden_act,omitempty"`
-		HiddenActivation string   `json:"hidden_activation,omitempty"`
-		TorchDType       string   `json:"torch_dtype"`
-		HiddenSize       int      `json:"hidden_size"`
-		IntermediateSize int      `json:"intermediate_size"`
-		Layers           int      `json:"num_hidden_layers"`
-		Heads            int      `json:"num_attention_heads"`
-		KVHeads          int      `json:"num_key_value_heads"`
-		HeadDim          int      `json:"head_dim"`
-		VocabSize        int      `json:"vocab_size"`
-		MaxPositions     int      `json:"max_position_embeddings"`
-		RMSNormEps       float64  `json:"rms_norm_eps"`
-		RopeTheta        float64  `json:"rope_theta"`
-		RopeScaling      *scaling `json:"rope_scaling"`
-		SlidingWindow    *int     `json:"sliding_window,omitempty"`
-		LayerTypes       []string `json:"layer_types,omitempty"`
-		RopeLocalTheta   float64  `json:"rope_local_base_freq,omitempty"`
-		QueryScalar      float64  `json:"query_pre_attn_scalar,omitempty"`
-		AttentionBias    bool     `json:"attention_bias"`
-		MLPBias          *bool    `json:"mlp_bias,omitempty"`
-		Tied             bool     `json:"tie_word_embeddings"`
-		BOS              any      `json:"bos_token_id"`
-		EOS              any      `json:"eos_token_id"`
-		Pad              any      `json:"pad_token_id"`
+		Architectures    []string    `json:"architectures"`
+		ModelType        string      `json:"model_type"`
+		HiddenAct        string      `json:"hidden_act,omitempty"`
+		HiddenActivation string      `json:"hidden_activation,omitempty"`
+		TorchDType       string      `json:"torch_dtype"`
+		HiddenSize       int         `json:"hidden_size"`
+		IntermediateSize int         `json:"intermediate_size"`
+		Layers           int         `json:"num_hidden_layers"`
+		Heads            int         `json:"num_attention_heads"`
+		KVHeads          int         `json:"num_key_value_heads"`
+		HeadDim          int         `json:"head_dim"`
+		VocabSize        int         `json:"vocab_size"`
+		MaxPositions     int         `json:"max_position_embeddings"`
+		RMSNormEps       float64     `json:"rms_norm_eps"`
+		RopeTheta        float64     `json:"rope_theta"`
+		RopeScaling      *ropeConfig `json:"rope_scaling"`
+		SlidingWindow    *int        `json:"sliding_window,omitempty"`
+		LayerTypes       []string    `json:"layer_types,omitempty"`
+		RopeLocalTheta   float64     `json:"rope_local_base_freq,omitempty"`
+		QueryScalar      float64     `json:"query_pre_attn_scalar,omitempty"`
+		AttentionBias    bool        `json:"attention_bias"`
+		MLPBias          *bool       `json:"mlp_bias,omitempty"`
+		Tied             bool        `json:"tie_word_embeddings"`
+		BOS              any         `json:"bos_token_id"`
+		EOS              any         `json:"eos_token_id"`
+		Pad              any         `json:"pad_token_id"`
 	}{
 		Architectures: c.Architectures, ModelType: c.family.modelType, HiddenAct: c.HiddenAct,
-		TorchDType: map[string]string{weights.F32: "float32", weights.F16: "float16", weights.BF16: "bfloat16"}[dtype],
+		TorchDType: weights.TorchNames[dtype],
 		HiddenSize: c.HiddenSize, IntermediateSize: c.IntermediateSize, Layers: c.Layers, Heads: c.Heads, KVHeads: c.KVHeads,
 		HeadDim: c.HeadDim, VocabSize: c.VocabSize, MaxPositions: c.MaxPositions, RMSNormEps: c.RMSNormEps,
-		RopeTheta: c.RopeTheta, RopeScaling: rope, SlidingWindow: c.SlidingWindow, LayerTypes: c.LayerTypes,
+		RopeTheta: c.RopeTheta, RopeScaling: c.RopeScaling, SlidingWindow: c.SlidingWindow, LayerTypes: c.LayerTypes,
 		RopeLocalTheta: c.RopeLocalTheta, QueryScalar: c.QueryScalar, Tied: c.Tied,
 		BOS: orNull(v.bos), EOS: eos, Pad: orNull(v.pad),
 	}
@@ -349,16 +321,12 @@ func orNull(id int32) any {
 
 // marshal encodes JSON without escaping <, > and &, which are common in special tokens.
 func marshal(v any, indent bool) ([]byte, error) {
-	var b jsonBuffer
+	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)
 	if indent {
 		enc.SetIndent("", "  ")
 	}
 	err := enc.Encode(v)
-	return b, err
+	return b.Bytes(), err
 }
-
-type jsonBuffer []byte
-
-func (b *jsonBuffer) Write(p []byte) (int, error) { *b = append(*b, p...); return len(p), nil }

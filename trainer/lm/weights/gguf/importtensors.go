@@ -133,10 +133,7 @@ func (j importJob) write(ctx context.Context, f *File, w *weights.Writer, dtype 
 		return err
 	}
 	step := j.step(rows)
-	width := 2
-	if dtype == weights.F32 {
-		width = 4
-	}
+	width := weights.Width(dtype)
 	values, scratch := make([]float32, step*rows.Width), make([]float32, step*rows.Width)
 	out := make([]byte, width*len(values))
 	for first := 0; first < rows.Count; first += step {

@@ -43,7 +43,7 @@ func (m mix) typeOf(name string, shape []int) Type {
 	t, cols := m.base, int64(shape[len(shape)-1])
 	if m.k {
 		output := name == "output.weight" || m.tied && name == "token_embd.weight"
-		switch layer, part := layerOf(name); {
+		switch layer, part, _ := layerOf("blk.", name); {
 		case output && cols%256 != 0:
 			t = Q8_0
 		case output, (part == "attn_v.weight" || part == "ffn_down.weight") && moreBits(layer, m.layers):
@@ -76,15 +76,12 @@ func moreBits(layer, layers int) bool {
 	return layer < layers/8 || layer >= 7*layers/8 || (layer-layers/8)%3 == 2
 }
 
-// layerOf splits "blk.3.attn_v.weight" into the layer 3 and the rest.
-func layerOf(name string) (int, string) {
-	rest, ok := strings.CutPrefix(name, "blk.")
+// layerOf splits a name with a prefix, such as "blk." in "blk.3.attn_v.weight", into the layer 3 and the rest.
+func layerOf(prefix, name string) (layer int, part string, ok bool) {
+	rest, ok := strings.CutPrefix(name, prefix)
 	number, part, found := strings.Cut(rest, ".")
-	layer, err := strconv.Atoi(number)
-	if !ok || !found || err != nil {
-		return 0, name
-	}
-	return layer, part
+	layer, _ = strconv.Atoi(number)
+	return layer, part, ok && found && layer >= 0 && strconv.Itoa(layer) == number
 }
 
 // Types returns the number of matrices by the name of their format. It shows which

@@ -8,6 +8,8 @@ import (
 	"io"
 	"math"
 	"os"
+	"reflect"
+	"slices"
 )
 
 // File is an open GGUF file. It is safe for concurrent use until Close.
@@ -82,147 +84,67 @@ func (f *File) Data(name string) (*io.SectionReader, error) {
 	return io.NewSectionReader(f.file, f.data+t.Offset, size), nil
 }
 
-// head reads the beginning of a file. left is the number of bytes left in the file. It
-// limits all lengths in the file, so that a wrong length cannot cause a huge allocation.
+// head reads the beginning of a file. left is the number of bytes left in the file. It limits all lengths in the
+// file, so that a wrong length cannot cause a huge allocation. After an error, everything reads as zero.
 type head struct {
 	r    *bufio.Reader
 	left int64
+	err  error // the first one
 }
 
-func (h *head) bytes(n uint64) ([]byte, error) {
-	if n > uint64(h.left) {
-		return nil, fmt.Errorf("the file declares %d bytes, but only %d follow", n, h.left)
+// fail records an error unless there is one already, and returns the first.
+func (h *head) fail(format string, args ...any) error {
+	if h.err == nil {
+		h.err = fmt.Errorf(format, args...)
+	}
+	return h.err
+}
+
+func (h *head) bytes(n uint64) []byte {
+	if h.err != nil || n > uint64(h.left) {
+		_ = h.fail("the file declares %d bytes, but only %d follow", n, h.left)
+		return make([]byte, min(n, 8)) // enough for any number
 	}
 	b := make([]byte, n)
-	if _, err := io.ReadFull(h.r, b); err != nil {
-		return nil, err
-	}
+	_, h.err = io.ReadFull(h.r, b)
 	h.left -= int64(n)
-	return b, nil
+	return b
 }
 
-func (h *head) u32() (uint32, error) {
-	b, err := h.bytes(4)
-	if err != nil {
-		return 0, err
-	}
-	return binary.LittleEndian.Uint32(b), nil
-}
+func (h *head) u32() uint32 { return binary.LittleEndian.Uint32(h.bytes(4)) }
+func (h *head) u64() uint64 { return binary.LittleEndian.Uint64(h.bytes(8)) }
+func (h *head) str() string { return string(h.bytes(h.u64())) }
 
-func (h *head) u64() (uint64, error) {
-	b, err := h.bytes(8)
-	if err != nil {
-		return 0, err
-	}
-	return binary.LittleEndian.Uint64(b), nil
-}
-
-func (h *head) str() (string, error) {
-	n, err := h.u64()
-	if err != nil {
-		return "", err
-	}
-	b, err := h.bytes(n)
-	return string(b), err
-}
-
-func (h *head) value(kind uint32) (any, error) {
-	if kind == kindArray {
-		return h.array()
-	}
-	if kind == kindString {
-		return h.str()
+// value reads a value with its type.
+func (h *head) value() (any, error) {
+	kind, n := h.u32(), uint64(1)
+	array := kind == kindArray
+	if array {
+		kind, n = h.u32(), h.u64()
 	}
 	size, ok := kindSize(kind)
-	if !ok {
-		return nil, fmt.Errorf("unknown value type %d", kind)
+	switch {
+	case !ok && array:
+		return nil, h.fail("arrays of type %d are not supported", kind)
+	case !ok:
+		return nil, h.fail("unknown value type %d", kind)
+	case array && n > uint64(h.left/size):
+		return nil, h.fail("the file declares an array of %d values, but only %d bytes follow", n, h.left)
 	}
-	b, err := h.bytes(uint64(size))
-	if err != nil {
-		return nil, err
-	}
-	le := binary.LittleEndian
-	switch kind {
-	case kindUint8:
-		return b[0], nil
-	case kindInt8:
-		return int8(b[0]), nil
-	case kindUint16:
-		return le.Uint16(b), nil
-	case kindInt16:
-		return int16(le.Uint16(b)), nil
-	case kindUint32:
-		return le.Uint32(b), nil
-	case kindInt32:
-		return int32(le.Uint32(b)), nil
-	case kindFloat32:
-		return math.Float32frombits(le.Uint32(b)), nil
-	case kindBool:
-		if b[0] > 1 {
-			return nil, fmt.Errorf("%d is not a boolean", b[0])
+	list := reflect.MakeSlice(reflect.SliceOf(kinds[kind]), int(n), int(n))
+	if texts, ok := list.Interface().([]string); ok {
+		for i := 0; i < len(texts) && h.err == nil; i++ {
+			texts[i] = h.str()
 		}
-		return b[0] == 1, nil
-	case kindUint64:
-		return le.Uint64(b), nil
-	case kindInt64:
-		return int64(le.Uint64(b)), nil
+	} else if b := h.bytes(n * uint64(size)); kind == kindBool && len(b) > 0 && slices.Max(b) > 1 {
+		return nil, h.fail("%d is not a boolean", slices.Max(b))
+	} else if _, err := binary.Decode(b, binary.LittleEndian, list.Interface()); err != nil {
+		return nil, h.fail("%w", err)
 	}
-	return math.Float64frombits(le.Uint64(b)), nil
-}
-
-func (h *head) array() (any, error) {
-	kind, err := h.u32()
-	if err != nil {
-		return nil, err
+	if !array {
+		list = list.Index(0)
 	}
-	n, err := h.u64()
-	if err != nil {
-		return nil, err
-	}
-	size, ok := kindSize(kind)
-	if !ok {
-		return nil, fmt.Errorf("arrays of type %d are not supported", kind)
-	}
-	if n > uint64(h.left/size) {
-		return nil, fmt.Errorf("the file declares an array of %d values, but only %d bytes follow", n, h.left)
-	}
-	switch kind {
-	case kindUint8:
-		return readArray[uint8](h, kind, n)
-	case kindInt8:
-		return readArray[int8](h, kind, n)
-	case kindUint16:
-		return readArray[uint16](h, kind, n)
-	case kindInt16:
-		return readArray[int16](h, kind, n)
-	case kindUint32:
-		return readArray[uint32](h, kind, n)
-	case kindInt32:
-		return readArray[int32](h, kind, n)
-	case kindFloat32:
-		return readArray[float32](h, kind, n)
-	case kindBool:
-		return readArray[bool](h, kind, n)
-	case kindUint64:
-		return readArray[uint64](h, kind, n)
-	case kindInt64:
-		return readArray[int64](h, kind, n)
-	case kindFloat64:
-		return readArray[float64](h, kind, n)
-	}
-	return readArray[string](h, kind, n)
-}
-
-func readArray[T any](h *head, kind uint32, n uint64) ([]T, error) {
-	out := make([]T, 0, n)
-	for range n {
-		v, err := h.value(kind)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, v.(T))
-	}
-	return out, nil
+	return list.Interface(), h.err
 }
 
 func parse(r io.ReaderAt, size int64) (*File, error) {
@@ -256,23 +178,15 @@ func newHead(r io.ReaderAt, size int64) *head {
 // an error occurs in the metadata, f contains the entries before it. If the file is not a
 // supported GGUF file, f is nil.
 func readMetadata(h *head) (f *File, tensors uint64, err error) {
-	magic, err := h.bytes(4)
-	if err != nil || string(magic) != "GGUF" {
+	if string(h.bytes(4)) != "GGUF" {
 		return nil, 0, errors.New("not a GGUF file")
 	}
-	v, err := h.u32()
-	if err != nil {
-		return nil, 0, err
+	if v := h.u32(); v != version && v != 2 { // 2 differs only in big-endian files
+		return nil, 0, h.fail("unsupported version %d: want 2 or 3", v)
 	}
-	if v != version && v != 2 { // 2 differs only in big-endian files
-		return nil, 0, fmt.Errorf("unsupported version %d: want 2 or 3", v)
-	}
-	if tensors, err = h.u64(); err != nil {
-		return nil, 0, err
-	}
-	kvs, err := h.u64()
-	if err != nil {
-		return nil, 0, err
+	tensors, kvs := h.u64(), h.u64()
+	if h.err != nil {
+		return nil, 0, h.err
 	}
 	f = &File{byKey: map[string]int{}, byName: map[string]int{}}
 	for i := range kvs {
@@ -284,18 +198,14 @@ func readMetadata(h *head) (f *File, tensors uint64, err error) {
 }
 
 func (f *File) readKV(h *head) error {
-	key, err := h.str()
-	if err != nil {
-		return err
+	key := h.str()
+	if h.err != nil {
+		return h.err
 	}
 	if _, dup := f.byKey[key]; dup {
 		return fmt.Errorf("key %q occurs twice", key)
 	}
-	kind, err := h.u32()
-	if err != nil {
-		return err
-	}
-	value, err := h.value(kind)
+	value, err := h.value()
 	if err != nil {
 		return fmt.Errorf("key %q: %w", key, err)
 	}
@@ -305,45 +215,28 @@ func (f *File) readKV(h *head) error {
 }
 
 func (f *File) readInfo(h *head) error {
-	name, err := h.str()
-	if err != nil {
-		return err
-	}
+	name, n := h.str(), h.u32()
 	if _, dup := f.byName[name]; dup {
-		return fmt.Errorf("name %q occurs twice", name)
-	}
-	n, err := h.u32()
-	if err != nil {
-		return err
+		return h.fail("name %q occurs twice", name)
 	}
 	if n == 0 || n > maxDims {
-		return fmt.Errorf("%q has %d dimensions, want 1 to %d", name, n, maxDims)
+		return h.fail("%q has %d dimensions, want 1 to %d", name, n, maxDims)
 	}
 	shape := make([]int, n)
-	for i := int(n) - 1; i >= 0; i-- {
-		d, err := h.u64()
-		if err != nil {
-			return err
-		}
+	for i := range slices.Backward(shape) {
+		d := h.u64()
 		if d > math.MaxInt32 {
-			return fmt.Errorf("%q has a dimension of %d", name, d)
+			return h.fail("%q has a dimension of %d", name, d)
 		}
 		shape[i] = int(d)
 	}
-	kind, err := h.u32()
-	if err != nil {
-		return err
-	}
-	offset, err := h.u64()
-	if err != nil {
-		return err
-	}
+	kind, offset := h.u32(), h.u64()
 	if offset > math.MaxInt64 {
-		return fmt.Errorf("%q has the offset %d", name, offset)
+		return h.fail("%q has the offset %d", name, offset)
 	}
 	f.byName[name] = len(f.tensors)
 	f.tensors = append(f.tensors, TensorInfo{name, Type(kind), shape, int64(offset)})
-	return nil
+	return h.err
 }
 
 // checkRanges checks that the tensors follow each other in the file, aligned and without

@@ -3,6 +3,8 @@ package gguf
 import (
 	"fmt"
 	"io"
+
+	"github.com/tunemesh/tunemesh/trainer/lm/weights"
 )
 
 // Rows decodes some rows of a tensor at a time, to save memory. A row is the innermost
@@ -26,10 +28,8 @@ func (f *File) Rows(name string) (*Rows, error) {
 	if !info.Type.Decodes() {
 		return nil, fmt.Errorf("gguf: tensor %q is %s, which is not supported", name, info.Type)
 	}
-	r := &Rows{data: data, info: info, Count: 1, Width: info.Shape[len(info.Shape)-1]}
-	for _, d := range info.Shape[:len(info.Shape)-1] {
-		r.Count *= d
-	}
+	last := len(info.Shape) - 1
+	r := &Rows{data: data, info: info, Count: weights.Elements(info.Shape[:last]), Width: info.Shape[last]}
 	if r.Count > 0 {
 		r.stride = data.Size() / int64(r.Count)
 	}

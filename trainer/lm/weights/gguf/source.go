@@ -87,30 +87,21 @@ func (s *Source) Tensor(name string) (dtype string, shape []int, data []byte, er
 	return weights.F32, append([]int(nil), j.info.Shape...), data, nil
 }
 
-// values decodes the whole tensor.
+// values decodes the whole tensor, in Hugging Face's order.
 func (j importJob) values(f *File) ([]float32, error) {
 	rows, err := f.Rows(j.info.Name)
 	if err != nil {
 		return nil, err
 	}
-	values := make([]float32, rows.Count*rows.Width)
-	return values, j.decode(rows, values)
-}
-
-// decode reads all rows into dst, in Hugging Face's order.
-func (j importJob) decode(rows *Rows, dst []float32) error {
-	step := j.step(rows)
+	dst, step := make([]float32, rows.Count*rows.Width), j.step(rows)
 	scratch := make([]float32, step*rows.Width)
 	for first := 0; first < rows.Count; first += step {
 		part := dst[first*rows.Width:][:min(step, rows.Count-first)*rows.Width]
 		if err := j.read(rows, part, scratch, first); err != nil {
-			return err
-		}
-		if err := finite(part, weights.F32); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return nil
+	return dst, finite(dst, weights.F32)
 }
 
 // Added returns the difference between a tensor's values in the file and those from

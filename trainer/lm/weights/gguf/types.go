@@ -24,48 +24,24 @@ const (
 	BF16 Type = 30
 )
 
-// layout returns a format's name and the number of elements and bytes per block
-// (type_traits in ggml.c, and the block structures in ggml-common.h).
+// layouts holds the name of each format and its number of elements and bytes per block (type_traits in ggml.c, and
+// the block structures in ggml-common.h).
+var layouts = [...]struct {
+	name         string
+	elems, bytes int64
+}{
+	F32: {"F32", 1, 4}, F16: {"F16", 1, 2}, BF16: {"BF16", 1, 2}, 28: {"F64", 1, 8},
+	24: {"I8", 1, 1}, 25: {"I16", 1, 2}, 26: {"I32", 1, 4}, 27: {"I64", 1, 8},
+	Q4_0: {"Q4_0", 32, 18}, Q4_1: {"Q4_1", 32, 20}, Q5_0: {"Q5_0", 32, 22}, Q5_1: {"Q5_1", 32, 24}, Q8_0: {"Q8_0", 32, 34},
+	10: {"Q2_K", 256, 84}, 11: {"Q3_K", 256, 110}, Q4_K: {"Q4_K", 256, 144}, Q5_K: {"Q5_K", 256, 176}, Q6_K: {"Q6_K", 256, 210},
+}
+
 func (t Type) layout() (name string, elems, bytes int64, ok bool) {
-	switch t {
-	case F32:
-		return "F32", 1, 4, true
-	case F16:
-		return "F16", 1, 2, true
-	case Q4_0:
-		return "Q4_0", 32, 18, true
-	case Q4_1:
-		return "Q4_1", 32, 20, true
-	case Q5_0:
-		return "Q5_0", 32, 22, true
-	case Q5_1:
-		return "Q5_1", 32, 24, true
-	case Q8_0:
-		return "Q8_0", 32, 34, true
-	case 10:
-		return "Q2_K", 256, 84, true
-	case 11:
-		return "Q3_K", 256, 110, true
-	case Q4_K:
-		return "Q4_K", 256, 144, true
-	case Q5_K:
-		return "Q5_K", 256, 176, true
-	case Q6_K:
-		return "Q6_K", 256, 210, true
-	case 24:
-		return "I8", 1, 1, true
-	case 25:
-		return "I16", 1, 2, true
-	case 26:
-		return "I32", 1, 4, true
-	case 27:
-		return "I64", 1, 8, true
-	case 28:
-		return "F64", 1, 8, true
-	case BF16:
-		return "BF16", 1, 2, true
+	if t >= Type(len(layouts)) {
+		return "", 0, 0, false
 	}
-	return "", 0, 0, false
+	l := layouts[t]
+	return l.name, l.elems, l.bytes, l.name != ""
 }
 
 // String returns the format's name in llama.cpp.
@@ -78,7 +54,7 @@ func (t Type) String() string {
 
 // TensorInfo describes one tensor. Shape lists the outermost dimension first, like in
 // safetensors; the file has the reverse order. Offset is relative to the beginning of the
-// data. A Writer ignores it.
+// data. NewWriter ignores it.
 type TensorInfo struct {
 	Name   string
 	Type   Type

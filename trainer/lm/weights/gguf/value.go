@@ -3,7 +3,8 @@ package gguf
 import (
 	"encoding/binary"
 	"fmt"
-	"math"
+	"reflect"
+	"slices"
 )
 
 // KV is one entry of the metadata. The type of Value is uint8, int8, uint16, int16,
@@ -14,37 +15,31 @@ type KV struct {
 	Value any
 }
 
-// Types of metadata values (gguf_metadata_value_type).
+// Types of metadata values (gguf_metadata_value_type) that need code of their own.
 const (
-	kindUint8 uint32 = iota
-	kindInt8
-	kindUint16
-	kindInt16
-	kindUint32
-	kindInt32
-	kindFloat32
-	kindBool
-	kindString
-	kindArray
-	kindUint64
-	kindInt64
-	kindFloat64
+	kindBool   uint32 = 7
+	kindString uint32 = 8
+	kindArray  uint32 = 9
 )
+
+// kinds holds the Go types of single values, at the index of their type in a file.
+var kinds = []reflect.Type{
+	reflect.TypeFor[uint8](), reflect.TypeFor[int8](), reflect.TypeFor[uint16](), reflect.TypeFor[int16](),
+	reflect.TypeFor[uint32](), reflect.TypeFor[int32](), reflect.TypeFor[float32](),
+	kindBool: reflect.TypeFor[bool](), kindString: reflect.TypeFor[string](), kindArray: nil,
+	reflect.TypeFor[uint64](), reflect.TypeFor[int64](), reflect.TypeFor[float64](),
+}
 
 // kindSize returns the minimum size of a value in bytes. For a string, that is the size
 // of its length field.
 func kindSize(kind uint32) (int64, bool) {
-	switch kind {
-	case kindUint8, kindInt8, kindBool:
-		return 1, true
-	case kindUint16, kindInt16:
-		return 2, true
-	case kindUint32, kindInt32, kindFloat32:
-		return 4, true
-	case kindString, kindUint64, kindInt64, kindFloat64:
+	switch {
+	case kind == kindString:
 		return 8, true
+	case kind == kindArray || kind >= uint32(len(kinds)):
+		return 0, false
 	}
-	return 0, false
+	return int64(kinds[kind].Size()), true
 }
 
 func appendString(b []byte, s string) []byte {
@@ -53,78 +48,26 @@ func appendString(b []byte, s string) []byte {
 
 // appendValue appends the kind and the value.
 func appendValue(b []byte, value any) ([]byte, error) {
-	le := binary.LittleEndian
-	kind := func(k uint32) []byte { return le.AppendUint32(b, k) }
+	le, t := binary.LittleEndian, reflect.TypeOf(value)
+	array := t != nil && t.Kind() == reflect.Slice
+	if array {
+		b, t = le.AppendUint32(b, kindArray), t.Elem()
+	}
+	kind := slices.Index(kinds, t)
+	if kind < 0 || t == nil {
+		return nil, fmt.Errorf("a value of type %T cannot be written", value)
+	}
+	if b = le.AppendUint32(b, uint32(kind)); array {
+		b = le.AppendUint64(b, uint64(reflect.ValueOf(value).Len()))
+	}
 	switch v := value.(type) {
-	case uint8:
-		return append(kind(kindUint8), v), nil
-	case int8:
-		return append(kind(kindInt8), byte(v)), nil
-	case uint16:
-		return le.AppendUint16(kind(kindUint16), v), nil
-	case int16:
-		return le.AppendUint16(kind(kindInt16), uint16(v)), nil
-	case uint32:
-		return le.AppendUint32(kind(kindUint32), v), nil
-	case int32:
-		return le.AppendUint32(kind(kindInt32), uint32(v)), nil
-	case uint64:
-		return le.AppendUint64(kind(kindUint64), v), nil
-	case int64:
-		return le.AppendUint64(kind(kindInt64), uint64(v)), nil
-	case float32:
-		return le.AppendUint32(kind(kindFloat32), math.Float32bits(v)), nil
-	case float64:
-		return le.AppendUint64(kind(kindFloat64), math.Float64bits(v)), nil
-	case bool:
-		return appendBool(kind(kindBool), v), nil
 	case string:
-		return appendString(kind(kindString), v), nil
-	case []uint8:
-		return append(arrayHead(b, kindUint8, len(v)), v...), nil
-	case []int8:
-		return appendArray(b, kindInt8, v, func(b []byte, x int8) []byte { return append(b, byte(x)) }), nil
-	case []uint16:
-		return appendArray(b, kindUint16, v, le.AppendUint16), nil
-	case []int16:
-		return appendArray(b, kindInt16, v, func(b []byte, x int16) []byte { return le.AppendUint16(b, uint16(x)) }), nil
-	case []uint32:
-		return appendArray(b, kindUint32, v, le.AppendUint32), nil
-	case []int32:
-		return appendArray(b, kindInt32, v, func(b []byte, x int32) []byte { return le.AppendUint32(b, uint32(x)) }), nil
-	case []uint64:
-		return appendArray(b, kindUint64, v, le.AppendUint64), nil
-	case []int64:
-		return appendArray(b, kindInt64, v, func(b []byte, x int64) []byte { return le.AppendUint64(b, uint64(x)) }), nil
-	case []float32:
-		return appendArray(b, kindFloat32, v, func(b []byte, x float32) []byte { return le.AppendUint32(b, math.Float32bits(x)) }), nil
-	case []float64:
-		return appendArray(b, kindFloat64, v, func(b []byte, x float64) []byte { return le.AppendUint64(b, math.Float64bits(x)) }), nil
-	case []bool:
-		return appendArray(b, kindBool, v, appendBool), nil
+		return appendString(b, v), nil
 	case []string:
-		return appendArray(b, kindString, v, appendString), nil
+		for _, s := range v {
+			b = appendString(b, s)
+		}
+		return b, nil
 	}
-	return nil, fmt.Errorf("a value of type %T cannot be written", value)
-}
-
-func appendBool(b []byte, v bool) []byte {
-	if v {
-		return append(b, 1)
-	}
-	return append(b, 0)
-}
-
-func arrayHead(b []byte, kind uint32, n int) []byte {
-	b = binary.LittleEndian.AppendUint32(b, kindArray)
-	b = binary.LittleEndian.AppendUint32(b, kind)
-	return binary.LittleEndian.AppendUint64(b, uint64(n))
-}
-
-func appendArray[T any](b []byte, kind uint32, values []T, put func([]byte, T) []byte) []byte {
-	b = arrayHead(b, kind, len(values))
-	for _, v := range values {
-		b = put(b, v)
-	}
-	return b
+	return binary.Append(b, le, value)
 }

@@ -60,16 +60,13 @@ func preTokenizer(tok *tokenizer.Tokenizer) (string, error) {
 			return "", fmt.Errorf("tokenizer.json: %w", err)
 		}
 	}
-	normalizer := ""
+	var normal part
 	if n := tok.Parts().Normalizer; n != nil {
-		var c struct {
-			Type string `json:"type"`
-		}
-		if err := json.Unmarshal(n, &c); err != nil {
+		if err := json.Unmarshal(n, &normal); err != nil {
 			return "", fmt.Errorf("tokenizer.json: %w", err)
 		}
-		normalizer = c.Type
 	}
+	normalizer := normal.Type
 	level := parts[len(parts)-1]
 	if level.Type != "ByteLevel" || level.AddPrefixSpace {
 		return refuse(fmt.Sprintf("the pre-tokenizer ends with %s (add_prefix_space %v)", level.Type, level.AddPrefixSpace))
