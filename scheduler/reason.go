@@ -42,14 +42,7 @@ func listGPUs(gpus []api.GPU) string {
 			models[i] = fmt.Sprintf("%d x %s", n, model)
 		}
 	}
-	return firstThree(models)
-}
-
-func firstThree(list []string) string {
-	if more := len(list) - 3; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(list[:3], ", "), more)
-	}
-	return strings.Join(list, ", ")
+	return human.List(models, 3)
 }
 
 // waitReason returns why the class waits.
@@ -98,7 +91,7 @@ func (c rule) describe(nodes []*node, d demand) string {
 		for i, n := range nodes {
 			names[i] = n.displayName()
 		}
-		return "; " + c.state + ": " + firstThree(names)
+		return "; " + c.state + ": " + human.List(names, 3)
 	}
 	near := nodes[0]
 	for _, n := range nodes[1:] {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // Pack divides the samples of a step, given by their lengths in tokens, into micro-batches
@@ -128,7 +129,7 @@ func packingReason(c contract.TrainingConfig, configured bool, m Machine, d Data
 	if m.Torch != nil {
 		padding = " including padding"
 	}
-	text := fmt.Sprintf("each step has %d samples of %.0f tokens on average and %d at most; packing them%s takes about %d %s", samples, d.mean(), d.longest(), padding, count, plural(count, "micro-batch", "micro-batches"))
+	text := fmt.Sprintf("each step has %d samples of %.0f tokens on average and %d at most; packing them%s takes about %s", samples, d.mean(), d.longest(), padding, human.Plural(count, "micro-batch"))
 	switch {
 	case !configured:
 		return text + ", while 8 of the longest samples at once would not fit in memory"
@@ -136,11 +137,4 @@ func packingReason(c contract.TrainingConfig, configured bool, m Machine, d Data
 		return text + fmt.Sprintf(" and saves nothing: without it there are %d", c.GradientAccum)
 	}
 	return text + fmt.Sprintf(" instead of %d", c.GradientAccum)
-}
-
-func plural(n int, one, many string) string {
-	if n == 1 {
-		return one
-	}
-	return many
 }

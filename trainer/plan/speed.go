@@ -22,7 +22,7 @@ const (
 	bf16Gain = 1.6
 	// torchOnCPU is the speed of PyTorch on a CPU compared with the engine native.
 	torchOnCPU = 0.65
-	// gpuShare is the share of its peak that a GPU reaches in a LoRA training with PEFT.
+	// gpuShare is the share of its peak that a GPU reaches in LoRA training with PEFT.
 	gpuShare = 0.3
 	// launchSeconds is the time per layer and micro-batch that a GPU waits for Python.
 	launchSeconds = 2e-3

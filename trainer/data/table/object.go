@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // parse reads an object into cells. atEnd is set for the last row: if that row is
@@ -169,13 +170,7 @@ func kindOf(value string) string {
 }
 
 // clip shortens a value for a message.
-func clip(s string) string {
-	const most = 40
-	if len(s) <= most {
-		return s
-	}
-	return strings.ToValidUTF8(s[:most], "") + "..."
-}
+func clip(s string) string { return human.Clip(s, 43) }
 
 // objectParser reads JSON values (RFC 8259) from left to right. On invalid input, i stays
 // at the first invalid character.

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/text/encoding/charmap"
 
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 type textError struct{ code, message, hint string }
@@ -76,13 +77,7 @@ func ColumnIndex(columns []string, name, field, file string) (int, error) {
 }
 
 // List joins names for a message and shortens a long list.
-func List(names []string) string {
-	const most = 40
-	if len(names) > most {
-		return strings.Join(names[:most], ", ") + fmt.Sprintf(" and %d more", len(names)-most)
-	}
-	return strings.Join(names, ", ")
-}
+func List(names []string) string { return human.List(names, 40) }
 
 // Quoted quotes a label for a message and shortens a long one.
 func Quoted(label string) string { return strconv.Quote(clip(label)) }
