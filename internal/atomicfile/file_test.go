@@ -50,3 +50,19 @@ func TestAbortLeavesNoFile(t *testing.T) {
 		t.Errorf("Commit after Abort: %v", err)
 	}
 }
+
+func TestARecordSurvivesASecondCreationAndAValueThatIsNotJSON(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "record")
+	if err := atomicfile.CreateRecord(path, 1); err != nil {
+		t.Fatal(err)
+	}
+	if err := atomicfile.CreateRecord(path, 2); !errors.Is(err, os.ErrExist) {
+		t.Errorf("second creation: %v", err)
+	}
+	if atomicfile.WriteJSON(path, func() {}) == nil {
+		t.Error("a function was written as JSON")
+	}
+	if data, err := os.ReadFile(path); string(data) != "1\n" {
+		t.Errorf("got %q, %v", data, err)
+	}
+}
