@@ -75,7 +75,7 @@ func nomadCluster(t *testing.T) remote.Backend {
 	if out, err := exec.Command("nomad", "job", "run", "-detach", "-var", "driver=raw_exec", "-var", "memory=512", "-var", "binary="+exe, "../nomad/tunemesh-stage.nomad.hcl").CombinedOutput(); err != nil {
 		t.Fatalf("register the job for stages: %v\n%s", err, out)
 	}
-	settings := nomad.Config{Logger: config(t.TempDir()).Logger}
+	settings := nomad.Config{}
 	if rig != nil && os.Getenv("NOMAD_ADDR") == rig.env["NOMAD_ADDR"] {
 		settings.TokenFile = filepath.Join(t.TempDir(), "token")
 		rig.renewToken(t, settings.TokenFile)

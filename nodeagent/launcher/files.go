@@ -45,76 +45,34 @@ func lookPath(spec Spec) ([]string, error) {
 	return found, nil
 }
 
-func readSpec(dir string) (Spec, error) {
-	var spec Spec
-	data, err := stagefile.ReadFile(filepath.Join(dir, specFile))
+// readRecord reads a JSON file, which a command may have replaced by anything.
+func readRecord[T any](dir, name string) (v T, err error) {
+	data, err := stagefile.ReadFile(filepath.Join(dir, name))
 	if err == nil {
-		err = json.Unmarshal(data, &spec)
+		err = json.Unmarshal(data, &v)
 	}
 	if err != nil {
-		return spec, fmt.Errorf("read %s: %w", specFile, err)
+		return v, fmt.Errorf("launcher: read %s in %s: %w", name, dir, err)
 	}
-	return spec, nil
+	return v, nil
 }
+
+func readSpec(dir string) (Spec, error) { return readRecord[Spec](dir, specFile) }
 
 // takeClaim writes a claim. It fails if there is one already.
 func takeClaim(dir string, c claim) error {
-	tmp, err := os.CreateTemp(dir, ".claim-*")
-	if err != nil {
+	if err := atomicfile.CreateRecord(filepath.Join(dir, claimFile), c); err != nil {
 		return fmt.Errorf("claim %s: %w", dir, err)
-	}
-	defer os.Remove(tmp.Name())
-	if err := fill(tmp, c); err != nil {
-		return fmt.Errorf("claim %s: %w", dir, err)
-	}
-	if err := os.Link(tmp.Name(), filepath.Join(dir, claimFile)); err != nil {
-		return fmt.Errorf("claim %s: %w", dir, err)
-	}
-	return atomicfile.SyncDir(dir)
-}
-
-func readClaim(dir string) (claim, error) {
-	var c claim
-	data, err := stagefile.ReadFile(filepath.Join(dir, claimFile))
-	if err != nil {
-		return c, err
-	}
-	if err := json.Unmarshal(data, &c); err != nil {
-		return c, fmt.Errorf("launcher: %s: %w", filepath.Join(dir, claimFile), err)
-	}
-	return c, nil
-}
-
-func readExit(dir string) (Exit, bool, error) {
-	var e Exit
-	data, err := stagefile.ReadFile(filepath.Join(dir, exitFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return e, false, nil
-	}
-	if err != nil {
-		return e, false, fmt.Errorf("launcher: exit record: %w", err)
-	}
-	if err := json.Unmarshal(data, &e); err != nil {
-		return e, false, fmt.Errorf("launcher: exit record in %s: %w", dir, err)
-	}
-	return e, true, nil
-}
-
-func writeJSON(path string, v any) error {
-	data, err := json.Marshal(v)
-	if err == nil {
-		err = atomicfile.WriteFile(path, append(data, '\n'), 0o600)
-	}
-	if err != nil {
-		return fmt.Errorf("launcher: write %s: %w", path, err)
 	}
 	return nil
 }
 
-func fill(f *os.File, v any) error {
-	err := json.NewEncoder(f).Encode(v)
-	if err == nil {
-		err = f.Sync()
+func readClaim(dir string) (claim, error) { return readRecord[claim](dir, claimFile) }
+
+func readExit(dir string) (Exit, bool, error) {
+	e, err := readRecord[Exit](dir, exitFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return e, false, nil
 	}
-	return errors.Join(err, f.Close())
+	return e, err == nil, err
 }

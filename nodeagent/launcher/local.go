@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/tunemesh/tunemesh/internal/atomicfile"
+	"github.com/tunemesh/tunemesh/internal/wait"
 	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
 
@@ -53,8 +54,8 @@ type localHandle struct {
 // Start implements Launcher.
 func (l *Local) Start(ctx context.Context, spec Spec) (Handle, error) {
 	spec.Env = append(slices.Clone(spec.Env), EnvLaunch+"="+spec.Dir)
-	if err := writeJSON(filepath.Join(spec.Dir, specFile), spec); err != nil {
-		return Handle{}, err
+	if err := atomicfile.WriteRecord(filepath.Join(spec.Dir, specFile), spec); err != nil {
+		return Handle{}, fmt.Errorf("launcher: %w", err)
 	}
 	log, err := os.OpenFile(filepath.Join(spec.Dir, logFile), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o640)
 	if err != nil {
@@ -170,8 +171,6 @@ func (l *Local) Wait(ctx context.Context, h Handle) (Exit, error) {
 	if err != nil {
 		return Exit{}, err
 	}
-	ticker := time.NewTicker(l.poll)
-	defer ticker.Stop()
 	for {
 		status, err := l.Recover(h)
 		// A command with the user id of its shim can kill or suspend it, or forge its files. So whatever
@@ -191,10 +190,8 @@ func (l *Local) Wait(ctx context.Context, h Handle) (Exit, error) {
 		case StatusGone:
 			return Exit{Gone: true, SameBoot: in.BootID == bootID(), StartedAt: in.At, EndedAt: time.Now().UTC()}, nil
 		}
-		select {
-		case <-ctx.Done():
-			return Exit{}, ctx.Err()
-		case <-ticker.C:
+		if err := wait.Sleep(ctx, l.poll); err != nil {
+			return Exit{}, err
 		}
 	}
 }
@@ -248,14 +245,10 @@ func (l *Local) signal(in localHandle, s unix.Signal) error {
 	if !l.alive(in) {
 		return nil
 	}
-	return ignoreGone(unix.Kill(in.PID, s))
-}
-
-func ignoreGone(err error) error {
-	if errors.Is(err, unix.ESRCH) {
-		return nil
+	if err := unix.Kill(in.PID, s); !errors.Is(err, unix.ESRCH) {
+		return err
 	}
-	return err
+	return nil
 }
 
 // alive reports whether the shim runs. A PID can be reused, so boot ID and start time must
@@ -299,9 +292,4 @@ func (l *Local) awaitReap(ctx context.Context, pid int) {
 	}
 }
 
-func lastBytes(b []byte, n int) string {
-	if len(b) > n {
-		b = b[len(b)-n:]
-	}
-	return string(b)
-}
+func lastBytes(b []byte, n int) string { return string(b[max(0, len(b)-n):]) }

@@ -8,6 +8,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 // ReapOrphans reaps orphaned processes until ctx ends, if the kernel hands them to this process:
@@ -20,15 +22,8 @@ func ReapOrphans(ctx context.Context, every time.Duration) {
 	if !adopts() {
 		return
 	}
-	ticker := time.NewTicker(every)
-	defer ticker.Stop()
 	before := map[int]string{}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
+	for wait.Sleep(ctx, every) == nil {
 		now := zombies()
 		for pid, start := range now {
 			if before[pid] == start {

@@ -51,20 +51,14 @@ func parseStat(data []byte) ([]string, error) {
 
 // bootID returns an ID that changes with every boot of the machine.
 func bootID() string {
-	data, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	if err != nil {
-		return ""
-	}
+	data, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	return strings.TrimSpace(string(data))
 }
 
 // oomKills returns how many processes the kernel's OOM killer has killed since boot (oom_kill
 // in /proc/vmstat), or 0 if unknown.
 func oomKills() int64 {
-	data, err := os.ReadFile("/proc/vmstat")
-	if err != nil {
-		return 0
-	}
+	data, _ := os.ReadFile("/proc/vmstat")
 	for line := range strings.Lines(string(data)) {
 		if v, ok := strings.CutPrefix(line, "oom_kill "); ok {
 			n, _ := strconv.ParseInt(strings.TrimSpace(v), 10, 64)

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/atomicfile"
 	"github.com/tunemesh/tunemesh/internal/failpoint"
 	"github.com/tunemesh/tunemesh/nodeagent/stagefile"
 )
@@ -108,12 +109,12 @@ func runShim(dir string) error {
 	if err != nil {
 		exit.StartError = err.Error()
 		exit.EndedAt = time.Now().UTC()
-		return writeJSON(filepath.Join(dir, exitFile), exit)
+		return atomicfile.WriteRecord(filepath.Join(dir, exitFile), exit)
 	}
 	_ = failpoint.At(failpoint.AfterCommandStart)
 	me.Child = cmd.Process.Pid
 	me.ChildStart, _ = startTime(me.Child)
-	if err := writeJSON(filepath.Join(dir, claimFile), me); err != nil {
+	if err := atomicfile.WriteRecord(filepath.Join(dir, claimFile), me); err != nil {
 		killCommand(me.Child)
 		return err
 	}
@@ -138,7 +139,7 @@ func runShim(dir string) error {
 	exit.OOMKilled = exit.Signal == "SIGKILL" && !exit.Stopped && exit.Fault == nil && oomKills() > oomBefore
 	exit.EndedAt = time.Now().UTC()
 	_ = failpoint.At(failpoint.AfterCommandEnd)
-	return writeJSON(filepath.Join(dir, exitFile), exit)
+	return atomicfile.WriteRecord(filepath.Join(dir, exitFile), exit)
 }
 
 func startCommand(spec Spec) (*exec.Cmd, error) {
@@ -207,10 +208,7 @@ func watch(dir string, quota Quota, pid int, signals <-chan os.Signal, done <-ch
 }
 
 func readGrace(dir string) time.Duration {
-	data, err := stagefile.ReadFile(filepath.Join(dir, graceFile))
-	if err != nil {
-		return defaultGrace
-	}
+	data, _ := stagefile.ReadFile(filepath.Join(dir, graceFile)) // nothing is not a duration either
 	d, err := time.ParseDuration(string(data))
 	if err != nil {
 		return defaultGrace

@@ -74,7 +74,7 @@ func (c *Cluster) Submit(ctx context.Context, t remote.Task) error {
 	}
 	var made struct{ Metadata metadata }
 	err = c.do(ctx, http.MethodPost, c.path("jobs", ""), jobOf(t, template), &made)
-	if status(err) == http.StatusConflict { // submitted before, but the answer was lost
+	if status(err) == http.StatusConflict { // submitted before, but the response was lost
 		err = c.do(ctx, http.MethodGet, c.path("jobs", t.Name), nil, &made)
 	}
 	if err != nil {

@@ -103,19 +103,8 @@ func merged(a, b map[string]string) map[string]string {
 
 // resize sets the resources of the worker. What the task does not say stays as in the template.
 func resize(container, spec map[string]any, t remote.Task) {
-	resources, _ := container["resources"].(map[string]any)
-	if resources == nil {
-		resources = map[string]any{}
-		container["resources"] = resources
-	}
-	set := func(kind, name, value string) {
-		m, _ := resources[kind].(map[string]any)
-		if m == nil {
-			m = map[string]any{}
-			resources[kind] = m
-		}
-		m[name] = value
-	}
+	resources := child(container, "resources")
+	set := func(kind, name, value string) { child(resources, kind)[name] = value }
 	if t.CPUCores > 0 { // no limit: free cores may be used
 		set("requests", "cpu", strconv.Itoa(t.CPUCores))
 		if limits, ok := resources["limits"].(map[string]any); ok {
@@ -130,12 +119,7 @@ func resize(container, spec map[string]any, t remote.Task) {
 	for _, g := range t.GPUs {
 		count[resourceOf(g)]++
 		if g.Name != resourceOf(g) { // the scheduler of the mesh has chosen this model
-			selector, _ := spec["nodeSelector"].(map[string]any)
-			if selector == nil {
-				selector = map[string]any{}
-				spec["nodeSelector"] = selector
-			}
-			selector[productLabel] = g.Name
+			child(spec, "nodeSelector")[productLabel] = g.Name
 		}
 	}
 	for name, n := range count {
@@ -150,4 +134,14 @@ func resourceOf(g api.GPU) string {
 		return "amd.com/gpu"
 	}
 	return "nvidia.com/gpu"
+}
+
+// child returns an object within another one, and creates it if it is missing.
+func child(parent map[string]any, key string) map[string]any {
+	m, _ := parent[key].(map[string]any)
+	if m == nil {
+		m = map[string]any{}
+		parent[key] = m
+	}
+	return m
 }

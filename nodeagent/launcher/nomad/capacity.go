@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"path"
 	"slices"
 	"time"
@@ -45,16 +44,9 @@ func (c *Cluster) nodes(ctx context.Context, job *nomad.Job) ([]*nomad.NodeListS
 // Capability implements remote.Backend. It counts the machines in the datacenters and the node pool of
 // the job for stages that have its driver.
 func (c *Cluster) Capability(ctx context.Context) (api.Capability, error) {
-	read, err := c.reading(ctx)
+	job, _, err := c.stageJob(ctx)
 	if err != nil {
 		return api.Capability{}, err
-	}
-	job, _, err := c.client.Jobs().Info(c.cfg.Job, read)
-	if status(err) == http.StatusNotFound || err == nil && workerOf(job) == nil {
-		return api.Capability{}, noJob(c.cfg.Job)
-	}
-	if err != nil {
-		return api.Capability{}, fmt.Errorf("nomad: job for stages: %w", err)
 	}
 	nodes, err := c.nodes(ctx, job)
 	if err != nil {
@@ -102,13 +94,9 @@ func gpus(d *nomad.NodeDeviceResource, first int) []api.GPU {
 func (c *Cluster) Isolation() api.Isolation {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
-	read, err := c.reading(ctx)
+	job, _, err := c.stageJob(ctx)
 	if err != nil {
-		return api.Isolation{Level: api.IsolationNone, Detail: err.Error()}
-	}
-	job, _, err := c.client.Jobs().Info(c.cfg.Job, read)
-	if err != nil || workerOf(job) == nil {
-		return api.Isolation{Level: api.IsolationNone, Detail: "unknown: Nomad has no job " + c.cfg.Job + ", or does not answer"}
+		return api.Isolation{Level: api.IsolationNone, Detail: "unknown: " + err.Error()}
 	}
 	driver := workerOf(job).Driver
 	if driver == "raw_exec" {

@@ -1,12 +1,13 @@
 package nomad
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -29,7 +30,6 @@ type Config struct {
 	Job string
 	// TokenFile has the ACL token. It is read before every request, because tokens expire.
 	TokenFile string
-	Logger    *slog.Logger
 }
 
 // Cluster is a Nomad cluster. It implements remote.Backend.
@@ -43,9 +43,7 @@ type Cluster struct {
 
 // Open returns a cluster. It does not connect yet.
 func Open(c Config) (*Cluster, error) {
-	if c.Job == "" {
-		c.Job = DefaultJob
-	}
+	c.Job = cmp.Or(c.Job, DefaultJob)
 	client, err := nomad.NewClient(nomad.DefaultConfig())
 	if err != nil {
 		return nil, fmt.Errorf("nomad: %w", err)
@@ -86,8 +84,7 @@ func (c *Cluster) writing(ctx context.Context) (*nomad.WriteOptions, error) {
 
 // status returns the HTTP status of an error, or 0.
 func status(err error) int {
-	var unexpected nomad.UnexpectedResponseError
-	if errors.As(err, &unexpected) {
+	if unexpected, ok := errors.AsType[nomad.UnexpectedResponseError](err); ok {
 		return unexpected.StatusCode()
 	}
 	return 0
@@ -178,7 +175,7 @@ func (c *Cluster) Stop(ctx context.Context, task string) error {
 
 const (
 	// runningWait is how long a request for a change may wait. It is short, because Nomad does not
-	// answer early when the job is purged.
+	// respond early when the job is purged.
 	runningWait = 10 * time.Second
 	// pendingWait is shorter, because the reason for waiting changes without an allocation.
 	pendingWait = 5 * time.Second
@@ -211,13 +208,7 @@ func (c *Cluster) Await(ctx context.Context, task string, last remote.State) (re
 			return last, err
 		}
 	} else {
-		newest := allocs[0]
-		for _, a := range allocs {
-			if a.CreateIndex > newest.CreateIndex {
-				newest = a
-			}
-		}
-		state = stateOf(newest)
+		state = stateOf(slices.MaxFunc(allocs, func(a, b *nomad.AllocationListStub) int { return cmp.Compare(a.CreateIndex, b.CreateIndex) }))
 	}
 	// The index goes back if Nomad was restored from a backup.
 	if state.Since = meta.LastIndex; state.Since < last.Since {

@@ -10,6 +10,7 @@ import (
 	nomad "github.com/hashicorp/nomad/api"
 
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher/remote"
 )
 
@@ -48,15 +49,15 @@ func waits(m *nomad.AllocationMetric) string {
 		return "Nomad has no machine in the datacenters of the job for stages"
 	}
 	var reasons []string
-	for _, what := range sorted(m.DimensionExhausted) {
-		reasons = append(reasons, fmt.Sprintf("not enough free %s on %s", strings.TrimSuffix(what, " exhausted"), machines(m.DimensionExhausted[what])))
+	for _, what := range slices.Sorted(maps.Keys(m.DimensionExhausted)) {
+		reasons = append(reasons, fmt.Sprintf("not enough free %s on %s", strings.TrimSuffix(what, " exhausted"), human.Plural(m.DimensionExhausted[what], "machine")))
 	}
-	for _, what := range sorted(m.ConstraintFiltered) {
+	for _, what := range slices.Sorted(maps.Keys(m.ConstraintFiltered)) {
 		if strings.HasPrefix(what, "missing devices") {
-			reasons = append(reasons, "no such GPU on "+machines(m.ConstraintFiltered[what]))
+			reasons = append(reasons, "no such GPU on "+human.Plural(m.ConstraintFiltered[what], "machine"))
 			continue
 		}
-		reasons = append(reasons, fmt.Sprintf("%s have not: %s", machines(m.ConstraintFiltered[what]), what))
+		reasons = append(reasons, fmt.Sprintf("%s have not: %s", human.Plural(m.ConstraintFiltered[what], "machine"), what))
 	}
 	for _, quota := range m.QuotaExhausted {
 		reasons = append(reasons, "the quota is used up: "+quota)
@@ -65,15 +66,6 @@ func waits(m *nomad.AllocationMetric) string {
 		return "Nomad has no free machine"
 	}
 	return "Nomad has no machine for it: " + strings.Join(reasons, "; ")
-}
-
-func sorted(m map[string]int) []string { return slices.Sorted(maps.Keys(m)) }
-
-func machines(n int) string {
-	if n == 1 {
-		return "1 machine"
-	}
-	return fmt.Sprintf("%d machines", n)
 }
 
 // faultOf returns why an allocation ended, or nil if it ended by itself.

@@ -23,21 +23,11 @@ const fromVersion = "tunemesh_copy_of_version"
 // variant returns the copy of the job for stages with the resources of a task. It registers the copy
 // if there is none, or if the job has changed since.
 func (c *Cluster) variant(ctx context.Context, t remote.Task) (string, error) {
-	read, err := c.reading(ctx)
+	job, read, err := c.stageJob(ctx)
 	if err != nil {
 		return "", err
 	}
-	job, _, err := c.client.Jobs().Info(c.cfg.Job, read)
-	if status(err) == http.StatusNotFound {
-		return "", noJob(c.cfg.Job)
-	}
-	if err != nil {
-		return "", fmt.Errorf("nomad: job for stages: %w", err)
-	}
 	task := workerOf(job)
-	if task == nil {
-		return "", &contract.Error{Class: contract.ClassResources, Code: "LAUNCH_FAILED", Message: fmt.Sprintf("the Nomad job %s is not a job for stages: it needs parameterized and a task with dispatch_payload", c.cfg.Job), Hint: "register the job in nomad/tunemesh-stage.nomad.hcl"}
-	}
 	nodes, err := c.nodes(ctx, job)
 	if err != nil {
 		return "", err
@@ -68,8 +58,22 @@ func (c *Cluster) variant(ctx context.Context, t remote.Task) (string, error) {
 	return id, nil
 }
 
-func noJob(name string) error {
-	return &contract.Error{Class: contract.ClassResources, Code: "LAUNCH_FAILED", Message: fmt.Sprintf("Nomad has no job %s, which says how to run stages", name), Hint: "register it: nomad job run nomad/tunemesh-stage.nomad.hcl"}
+// stageJob returns the job for stages, which has a worker, and the options that it was read with.
+func (c *Cluster) stageJob(ctx context.Context) (*nomad.Job, *nomad.QueryOptions, error) {
+	read, err := c.reading(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	job, _, err := c.client.Jobs().Info(c.cfg.Job, read)
+	switch {
+	case status(err) == http.StatusNotFound:
+		err = &contract.Error{Class: contract.ClassResources, Code: "LAUNCH_FAILED", Message: fmt.Sprintf("Nomad has no job %s, which says how to run stages", c.cfg.Job), Hint: "register it: nomad job run nomad/tunemesh-stage.nomad.hcl"}
+	case err != nil:
+		err = fmt.Errorf("nomad: job for stages: %w", err)
+	case workerOf(job) == nil:
+		err = &contract.Error{Class: contract.ClassResources, Code: "LAUNCH_FAILED", Message: fmt.Sprintf("the Nomad job %s is not a job for stages: it needs parameterized and a task with dispatch_payload", c.cfg.Job), Hint: "register the job in nomad/tunemesh-stage.nomad.hcl"}
+	}
+	return job, read, err
 }
 
 // workerOf returns the task that runs the worker: the one that gets the ticket.

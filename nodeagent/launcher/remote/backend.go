@@ -22,7 +22,7 @@ type Backend interface {
 	// Await returns a task's state. If that is still last, it waits for a change, but at most about a
 	// minute. An error means that the cluster cannot be asked now.
 	Await(ctx context.Context, name string, last State) (State, error)
-	// Stop ends a task at once and removes it from the cluster. An unknown task is no error.
+	// Stop ends a task at once and removes it from the cluster. It is not an error if the task is unknown.
 	Stop(ctx context.Context, name string) error
 	// Capability returns the cluster as one large node.
 	Capability(ctx context.Context) (api.Capability, error)

@@ -166,8 +166,11 @@ func (l *Launcher) append(t *task, path string, offset int64, body io.Reader) (H
 	}
 	defer f.Close()
 	info, err := f.Stat()
-	if err != nil || info.Size() != offset {
-		return Have{sizeOf(info)}, err
+	if err != nil {
+		return Have{}, err
+	}
+	if info.Size() != offset {
+		return Have{info.Size()}, nil
 	}
 	n, err := io.Copy(f, io.LimitReader(body, PieceSize))
 	var disk *fs.PathError
@@ -175,13 +178,6 @@ func (l *Launcher) append(t *task, path string, offset int64, body io.Reader) (H
 		err = nil // the connection broke; the worker continues from here
 	}
 	return Have{offset + n}, err
-}
-
-func sizeOf(info fs.FileInfo) int64 {
-	if info == nil {
-		return 0
-	}
-	return info.Size()
 }
 
 // commit makes a checkpoint visible whose files have all arrived.
@@ -195,7 +191,7 @@ func (l *Launcher) commit(_ http.ResponseWriter, r *http.Request, t *task) (any,
 	}
 	from := filepath.Join(t.dir(), incoming, part.Name, filepath.Base(to))
 	if _, err := os.Lstat(from); errors.Is(err, fs.ErrNotExist) {
-		return struct{}{}, nil // committed before, but the answer was lost
+		return struct{}{}, nil // committed before, but the response was lost
 	}
 	err = os.MkdirAll(part.Path, 0o750)
 	if err == nil {

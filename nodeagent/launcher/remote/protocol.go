@@ -14,7 +14,7 @@ import (
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
 )
 
-// What a worker asks the agent. Every request has the header Authorization: Bearer KEY, and after
+// The requests of a worker to the agent. Every request has the header Authorization: Bearer KEY, and after
 // the first one Worker: ID.
 //
 //	POST /TASK/claim                      Claim -> Work
@@ -32,7 +32,7 @@ import (
 // HeaderWorker names the worker.
 const HeaderWorker = "Worker"
 
-// BeatWait is how long the agent may hold back the answer to a Beat.
+// BeatWait is how long the agent may hold back the response to a Beat.
 const BeatWait = 10 * time.Second
 
 // PieceSize is how much of a file or output one request sends.
@@ -68,7 +68,7 @@ type Beat struct {
 	Stopping bool `json:"stopping,omitempty"`
 }
 
-// Orders is the answer to a Beat.
+// Orders is the response to a Beat.
 type Orders struct {
 	Stop  bool          `json:"stop,omitempty"`
 	Grace time.Duration `json:"grace,omitempty"`

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -64,12 +65,7 @@ func Open(c Config, b Backend) (*Launcher, error) {
 	if err := os.MkdirAll(filepath.Join(c.Dir, "tasks"), 0o700); err != nil {
 		return nil, fmt.Errorf("remote: %w", err)
 	}
-	if c.LostAfter == 0 {
-		c.LostAfter = time.Minute
-	}
-	if c.MinFreeBytes == 0 {
-		c.MinFreeBytes = 256 << 20
-	}
+	c.LostAfter, c.MinFreeBytes = cmp.Or(c.LostAfter, time.Minute), cmp.Or(c.MinFreeBytes, 256<<20)
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -120,8 +116,8 @@ func (l *Launcher) Name() string { return l.backend.Name() }
 // Isolation says what keeps stages away from the cluster's machines.
 func (l *Launcher) Isolation() api.Isolation { return l.backend.Isolation() }
 
-// Capability returns the cluster as one large node. If the cluster does not answer, it returns the
-// last answer.
+// Capability returns the cluster as one large node. If the cluster does not respond, it returns the
+// last response.
 func (l *Launcher) Capability(ctx context.Context, dir string) api.Capability {
 	path := filepath.Join(l.cfg.Dir, "capability.json")
 	c, err := l.backend.Capability(ctx)
@@ -129,9 +125,7 @@ func (l *Launcher) Capability(ctx context.Context, dir string) api.Capability {
 		c.DiskBytes = int64(usage.Free) // all files of the stages pass through this machine
 	}
 	if err == nil {
-		if data, err := json.Marshal(c); err == nil {
-			_ = atomicfile.WriteFile(path, data, 0o600)
-		}
+		_ = atomicfile.WriteRecord(path, c)
 		return c
 	}
 	l.cfg.Logger.Warn("cannot ask the cluster for its capacity", "cluster", l.Name(), "error", err)
@@ -142,7 +136,7 @@ func (l *Launcher) Capability(ctx context.Context, dir string) api.Capability {
 }
 
 // Start implements launcher.Launcher. The task is submitted by Wait, which repeats it until the
-// cluster answers.
+// cluster responds.
 func (l *Launcher) Start(_ context.Context, spec launcher.Spec) (launcher.Handle, error) {
 	l.forget()
 	random := make([]byte, 36)
@@ -226,10 +220,7 @@ func (l *Launcher) task(name string) (*task, error) {
 
 // forget removes the tasks from the list whose attempts the agent has deleted.
 func (l *Launcher) forget() {
-	entries, err := os.ReadDir(filepath.Join(l.cfg.Dir, "tasks"))
-	if err != nil {
-		return // they only take a little space
-	}
+	entries, _ := os.ReadDir(filepath.Join(l.cfg.Dir, "tasks")) // they only take a little space
 	for _, e := range entries {
 		_, _ = l.task(e.Name())
 	}
@@ -277,13 +268,7 @@ func (l *Launcher) Waits(h launcher.Handle) string {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	switch {
-	case t.doing != "":
-		return t.doing
-	case t.queued != "":
-		return t.queued
-	}
-	return "waits for " + l.Name() + " to start it"
+	return cmp.Or(t.doing, t.queued, "waits for "+l.Name()+" to start it")
 }
 
 // lost returns how a command ended whose worker is gone.

@@ -72,13 +72,13 @@ func shown(s string) string {
 	return s
 }
 
-// serve checks that the request comes from the task's worker. The answer of handle is sent as JSON;
-// nil if it has answered by itself.
+// serve checks that the request comes from the task's worker. The result of handle is sent as JSON;
+// nil if it has responded itself.
 func (l *Launcher) serve(handle func(http.ResponseWriter, *http.Request, *task) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		connection := http.NewResponseController(w)
 		_ = connection.SetReadDeadline(time.Now().Add(strangerTime))
-		answer, err := func() (any, error) {
+		response, err := func() (any, error) {
 			t, err := l.task(r.PathValue("task"))
 			if err != nil {
 				return nil, err
@@ -97,11 +97,11 @@ func (l *Launcher) serve(handle func(http.ResponseWriter, *http.Request, *task) 
 		}()
 		var p problem
 		switch {
-		case err == nil && answer == nil:
+		case err == nil && response == nil:
 			return
 		case err == nil:
 			w.Header().Set("Content-Type", "application/json")
-			_ = json.NewEncoder(w).Encode(answer) // the worker asks again if it is incomplete
+			_ = json.NewEncoder(w).Encode(response) // the worker asks again if it is incomplete
 			return
 		case errors.As(err, &p):
 		case errors.Is(err, errOver):
@@ -109,7 +109,7 @@ func (l *Launcher) serve(handle func(http.ResponseWriter, *http.Request, *task) 
 		case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 			p = problem{http.StatusInsufficientStorage, "the disk of the node agent is full"}
 		default:
-			l.cfg.Logger.Warn("cannot answer a worker", "path", r.URL.Path, "error", err)
+			l.cfg.Logger.Warn("cannot respond to a worker", "path", r.URL.Path, "error", err)
 			p = problem{http.StatusInternalServerError, err.Error()}
 		}
 		http.Error(w, p.text, p.status)
@@ -155,7 +155,7 @@ func (l *Launcher) serveClaim(w http.ResponseWriter, r *http.Request, t *task) (
 	return Work{Spec: t.Spec, Files: files}, err
 }
 
-// serveBeat answers at once if the worker does not know its orders yet, and otherwise when they
+// serveBeat responds at once if the worker does not know its orders yet, and otherwise when they
 // change or the time is over.
 func (l *Launcher) serveBeat(w http.ResponseWriter, r *http.Request, t *task) (any, error) {
 	var b Beat
@@ -194,7 +194,7 @@ func (l *Launcher) serveBeat(w http.ResponseWriter, r *http.Request, t *task) (a
 		case <-over.C:
 			return orders, nil
 		case <-tick.C: // the agent deletes checkpoints and attempts without telling
-			t.hear(b.Doing) // the worker still waits for the answer
+			t.hear(b.Doing) // the worker still waits for the response
 		case <-changed:
 			if stopping, _ := readFile(t.dir(), stopFile, &stop); stopping {
 				return Orders{Stop: true, Grace: stop.Grace}, nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -26,7 +25,7 @@ import (
 // asks for requests, as the agent does at the control plane. For the agent it looks as if the stage
 // listened here: at the address in contract.ServingFile in the scratch folder.
 
-// RequestWait is how long the agent may hold back the answer to a worker that asks for a request.
+// RequestWait is how long the agent may hold back the response to a worker that asks for a request.
 const RequestWait = 20 * time.Second
 
 // Request is a request to the model that a stage serves. ID is empty if there is none.
@@ -156,11 +155,8 @@ func (l *Launcher) serveRequest(_ http.ResponseWriter, r *http.Request, t *task)
 		if _, err := os.Stat(path); part.Use != launcher.UseScratch || err == nil {
 			continue
 		}
-		data, err := json.Marshal(contract.Serving{URL: "http://" + l.relay.address + "/" + t.Name, Secret: t.Key})
-		if err == nil {
-			err = atomicfile.WriteFile(path, data, 0o600)
-		}
-		if err != nil {
+		serving := contract.Serving{URL: "http://" + l.relay.address + "/" + t.Name, Secret: t.Key}
+		if err := atomicfile.WriteRecord(path, serving); err != nil {
 			return nil, err
 		}
 	}

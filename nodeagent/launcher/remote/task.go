@@ -105,21 +105,10 @@ func (t *task) claim(c claimed) (claimed, error) {
 	if ok, err := readFile(t.dir(), workerFile, &owner); ok || err != nil {
 		return owner, err
 	}
-	tmp, err := os.CreateTemp(t.dir(), ".worker-*")
-	if err != nil {
-		return owner, fmt.Errorf("remote: %w", err)
-	}
-	defer os.Remove(tmp.Name())
-	err = errors.Join(json.NewEncoder(tmp).Encode(c), tmp.Sync(), tmp.Close())
-	if err == nil {
-		err = os.Link(tmp.Name(), filepath.Join(t.dir(), workerFile)) // fails if there is one
-	}
+	err := atomicfile.CreateRecord(filepath.Join(t.dir(), workerFile), c)
 	if errors.Is(err, fs.ErrExist) {
 		_, err = readFile(t.dir(), workerFile, &owner)
 		return owner, err
-	}
-	if err == nil {
-		err = atomicfile.SyncDir(t.dir())
 	}
 	if err != nil {
 		return owner, fmt.Errorf("remote: claim: %w", err)
@@ -167,11 +156,7 @@ func readFile(dir, name string, into any) (bool, error) {
 }
 
 func writeFile(dir, name string, v any) error {
-	data, err := json.Marshal(v)
-	if err == nil {
-		err = atomicfile.WriteFile(filepath.Join(dir, name), append(data, '\n'), 0o600)
-	}
-	if err != nil {
+	if err := atomicfile.WriteRecord(filepath.Join(dir, name), v); err != nil {
 		return fmt.Errorf("remote: %w", err)
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/wait"
 	"github.com/tunemesh/tunemesh/nodeagent/launcher"
 )
 
@@ -30,23 +31,18 @@ func (l *Launcher) Wait(ctx context.Context, h launcher.Handle) (launcher.Exit, 
 	for {
 		changed := t.change()
 		exit, ended, err := t.exit()
-		if err != nil {
+		if ended || err != nil {
 			return exit, err
 		}
-		if !ended {
-			if exit, ended, err = l.judge(t, state); err != nil {
-				return exit, err
-			}
-			if ended {
-				l.abandon(ctx, t)
-				if err := t.end(exit); err != nil {
-					return exit, err
-				}
-				continue
-			}
+		if exit, ended, err = l.judge(t, state); err != nil {
+			return exit, err
 		}
 		if ended {
-			return exit, nil
+			l.abandon(ctx, t)
+			if err := t.end(exit); err != nil {
+				return exit, err
+			}
+			continue
 		}
 		select {
 		case <-ctx.Done():
@@ -128,7 +124,7 @@ func (l *Launcher) follow(ctx context.Context, t *task, states chan<- State) {
 			t.queued = fmt.Sprintf("%s does not answer: %v", l.Name(), err)
 			t.mu.Unlock()
 		}
-		pause(ctx, min(time.Second<<min(n, 5), 15*time.Second))
+		_ = wait.Sleep(ctx, min(time.Second<<min(n, 5), 15*time.Second))
 	}
 	var done struct{}
 	for n := 0; ctx.Err() == nil; n++ {
@@ -147,7 +143,6 @@ func (l *Launcher) follow(ctx context.Context, t *task, states chan<- State) {
 				log.Warn("cannot record that a task was submitted; it is submitted again after a restart", "error", err)
 			}
 			log.Info("task submitted", "cluster", l.Name())
-			n = -1
 		case errors.As(err, &fault):
 			pass(State{Phase: Ended, Fault: fault})
 			return
@@ -173,14 +168,5 @@ func (l *Launcher) follow(ctx context.Context, t *task, states chan<- State) {
 		if last = state; state.Phase == Ended {
 			return
 		}
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
 	}
 }
