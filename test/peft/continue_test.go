@@ -13,6 +13,7 @@ import (
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/stage/stagetest"
 	"github.com/tunemesh/tunemesh/trainer/stage/training"
+	"github.com/tunemesh/tunemesh/trainer/tuned"
 )
 
 const earlier = "job_01JDCK3V5W8M2N4P6Q7R8S9T0V"
@@ -31,7 +32,7 @@ func from(t *testing.T, engine, dir string) contract.Input {
 		if err != nil {
 			t.Fatal(err)
 		}
-		stagetest.AddFile(t, &in, contract.AdapterInputs, training.AdapterFolder+"/"+e.Name(), data)
+		stagetest.AddFile(t, &in, contract.AdapterInputs, tuned.AdapterFolder+"/"+e.Name(), data)
 	}
 	return in
 }
@@ -43,7 +44,7 @@ func TestEachEngineContinuesFromTheOthersAdapter(t *testing.T) {
 		t.Run(order[0]+" then "+order[1], func(t *testing.T) {
 			first := job(t, llama(), config(order[0], `"load_best":false,"use_rslora":true,"alpha":6,"target_modules":["q_proj","v_proj"],`))
 			last, _ := run(t, first)
-			dir := filepath.Join(first.OutputDir, training.AdapterFolder)
+			dir := filepath.Join(first.OutputDir, tuned.AdapterFolder)
 
 			other, otherLog := run(t, from(t, order[1], dir))
 			own, ownLog := run(t, from(t, order[0], dir))
@@ -84,7 +85,7 @@ func TestBothEnginesContinueFromAnAdapterOfPEFT(t *testing.T) {
 			if s.FinalEvalLoss >= s.FirstEvalLoss {
 				t.Errorf("the loss did not fall: %.4f -> %.4f", s.FirstEvalLoss, s.FinalEvalLoss)
 			}
-			if got := lossOf(t, python, base, filepath.Join(in.OutputDir, training.AdapterFolder)); math.Abs(got-s.FinalEvalLoss) > tolerance {
+			if got := lossOf(t, python, base, filepath.Join(in.OutputDir, tuned.AdapterFolder)); math.Abs(got-s.FinalEvalLoss) > tolerance {
 				t.Errorf("it ends with a loss of %.6f, Transformers computes %.6f", s.FinalEvalLoss, got)
 			}
 		})
@@ -96,7 +97,7 @@ func TestAKilledTrainingFromAnAdapterGivesTheSameWeights(t *testing.T) {
 	installed(t)
 	first := job(t, llama(), config("native", `"load_best":false,`))
 	run(t, first)
-	dir := filepath.Join(first.OutputDir, training.AdapterFolder)
+	dir := filepath.Join(first.OutputDir, tuned.AdapterFolder)
 	whole := from(t, "peft", dir)
 	run(t, whole)
 	in := from(t, "peft", dir)

@@ -10,8 +10,8 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/lm/adapter"
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
 	"github.com/tunemesh/tunemesh/trainer/lm/model/modeltest"
-	"github.com/tunemesh/tunemesh/trainer/stage/training"
 	"github.com/tunemesh/tunemesh/trainer/stage/training/history"
+	"github.com/tunemesh/tunemesh/trainer/tuned"
 )
 
 // narrow lists the precisions of a frozen base and the allowed difference of the losses from those
@@ -54,7 +54,7 @@ func TestTrainingOnALowPrecisionBaseFollowsF32(t *testing.T) {
 // onTheF32Base applies the exported adapter to the F32 base in native and evaluates it.
 func onTheF32Base(t *testing.T, in contract.Input, want, tolerance float64) {
 	t.Helper()
-	settings, tensors, err := adapter.Load(filepath.Join(in.OutputDir, training.AdapterFolder))
+	settings, tensors, err := adapter.Load(filepath.Join(in.OutputDir, tuned.AdapterFolder))
 	if err != nil {
 		t.Fatal(err)
 	}

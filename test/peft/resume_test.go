@@ -16,7 +16,7 @@ import (
 
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/lm/adapter"
-	"github.com/tunemesh/tunemesh/trainer/stage/training"
+	"github.com/tunemesh/tunemesh/trainer/tuned"
 )
 
 // TestMain lets the test binary run as a training stage that can be killed.
@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 
 func values(t *testing.T, in contract.Input) map[string][]float32 {
 	t.Helper()
-	_, tensors, err := adapter.Load(filepath.Join(in.OutputDir, training.AdapterFolder))
+	_, tensors, err := adapter.Load(filepath.Join(in.OutputDir, tuned.AdapterFolder))
 	if err != nil {
 		t.Fatal(err)
 	}

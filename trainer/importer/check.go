@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -82,12 +83,7 @@ func checkIndex(config model.Config, path string) error {
 			f.missing(spec.Name)
 		}
 	}
-	var names []string
-	for name := range index {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(index)) {
 		if !known[name] && !redundant(config, name) {
 			f.unknown(name, config)
 		}

@@ -68,7 +68,7 @@ type converter struct {
 }
 
 func (c *converter) copy(data []byte, from, to string) error {
-	size := width(from)
+	size := weights.Width(from)
 	for len(data) > 0 {
 		if err := c.ctx.Err(); err != nil {
 			return err
@@ -86,7 +86,7 @@ func (c *converter) copy(data []byte, from, to string) error {
 			if err := weights.ToF32(c.values[:n], from, chunk); err != nil {
 				return err
 			}
-			chunk = c.out[:n*width(to)]
+			chunk = c.out[:n*weights.Width(to)]
 			if err := weights.FromF32(chunk, to, c.values[:n]); err != nil {
 				return err
 			}
@@ -99,14 +99,6 @@ func (c *converter) copy(data []byte, from, to string) error {
 		}
 	}
 	return nil
-}
-
-// width returns the bytes per value.
-func width(dtype string) int {
-	if dtype == weights.F32 {
-		return 4
-	}
-	return 2
 }
 
 // checkFinite returns an error if a value is infinite or NaN, that is, if all bits of its

@@ -130,7 +130,7 @@ func checkTensors(config model.Config, src *weights.File, d *Description) ([]wei
 			f.missing(spec.Name)
 		case !slices.Equal(info.Shape, spec.Shape):
 			f.add("tensor %s has shape %v, but config.json requires %v", spec.Name, info.Shape, spec.Shape)
-		case info.DType != weights.F32 && info.DType != weights.F16 && info.DType != weights.BF16:
+		case weights.TorchNames[info.DType] == "":
 			unsupported = append(unsupported, fmt.Sprintf("tensor %s is %s", spec.Name, info.DType))
 		default:
 			infos = append(infos, info)

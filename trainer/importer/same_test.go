@@ -18,6 +18,7 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/lm/weights/gguf"
 	"github.com/tunemesh/tunemesh/trainer/stage/stagetest"
 	"github.com/tunemesh/tunemesh/trainer/stage/training"
+	"github.com/tunemesh/tunemesh/trainer/tuned"
 )
 
 // The same weights can come in different files: with the tensors in any order, in one file or
@@ -98,7 +99,7 @@ func trained(t *testing.T, dir string) []byte {
 	if s := result.Output[training.OutputKey].(training.Summary); s.Steps != 3 || s.FinalLoss == 0 {
 		t.Errorf("%+v", s)
 	}
-	raw, err := os.ReadFile(filepath.Join(in.OutputDir, training.AdapterFolder, adapter.WeightsName))
+	raw, err := os.ReadFile(filepath.Join(in.OutputDir, tuned.AdapterFolder, adapter.WeightsName))
 	if err != nil {
 		t.Fatal(err)
 	}

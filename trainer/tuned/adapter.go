@@ -17,8 +17,7 @@ func Apply(m *model.Model, dir string) error {
 	if err != nil {
 		return broken(err)
 	}
-	err = m.AddLoRA(model.LoRAConfig{Rank: cfg.Rank, Alpha: cfg.Alpha, RSLoRA: cfg.UseRSLoRA, TargetModules: cfg.TargetModules}, 0)
-	if err != nil {
+	if err := m.AddLoRA(loraOf(cfg), 0); err != nil {
 		return broken(err)
 	}
 	byName, err := Fit(cfg, tensors, m.Params())
@@ -38,7 +37,7 @@ func ReadAdapter(dir string, shape model.Config) (adapter.Config, []adapter.Tens
 	if err != nil {
 		return cfg, nil, broken(err)
 	}
-	params, err := shape.InitialLoRA(model.LoRAConfig{Rank: cfg.Rank, Alpha: cfg.Alpha, RSLoRA: cfg.UseRSLoRA, TargetModules: cfg.TargetModules}, 0)
+	params, err := shape.InitialLoRA(loraOf(cfg), 0)
 	if err != nil {
 		return cfg, nil, broken(err)
 	}
@@ -76,6 +75,10 @@ func Fit(cfg adapter.Config, tensors []adapter.Tensor, params []*model.Param) (m
 		}
 	}
 	return byName, nil
+}
+
+func loraOf(c adapter.Config) model.LoRAConfig {
+	return model.LoRAConfig{Rank: c.Rank, Alpha: c.Alpha, RSLoRA: c.UseRSLoRA, TargetModules: c.TargetModules}
 }
 
 func broken(err error) *contract.Error {

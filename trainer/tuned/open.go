@@ -87,24 +87,16 @@ func (f Files) openTuned(p model.Precision) (*Model, error) {
 func Open(dir string) (*Model, error) { return openAs(dir, model.Stored) }
 
 func openAs(dir string, p model.Precision) (*Model, error) {
-	cfg, err := Config(dir)
+	s, err := OpenStream(dir)
 	if err != nil {
 		return nil, err
 	}
-	files, err := weights.Open(dir)
+	m, err := model.Load(s.Config, s.Files, p)
 	if err != nil {
+		s.Close()
 		return nil, Unusable(err)
 	}
-	cfg, err = cfg.Untied(files)
-	var m *model.Model
-	if err == nil {
-		m, err = model.Load(cfg, files, p)
-	}
-	if err != nil {
-		files.Close()
-		return nil, Unusable(err)
-	}
-	return &Model{m, files}, nil
+	return &Model{m, s.Files}, nil
 }
 
 // Config reads a folder's config.json.
@@ -140,4 +132,13 @@ func Unusable(err error) *contract.Error {
 		Class: contract.ClassUnsupported, Code: "UNUSABLE_MODEL", Field: "model", Message: err.Error(),
 		Hint: "choose another base model, or fix this one",
 	}
+}
+
+// CopyFile copies a small file from one model's folder to another.
+func CopyFile(from, to, name string) error {
+	data, err := os.ReadFile(filepath.Join(from, name))
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(to, name), data, 0o644)
 }

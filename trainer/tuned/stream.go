@@ -3,6 +3,7 @@ package tuned
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/tunemesh/tunemesh/trainer/lm/adapter"
 	"github.com/tunemesh/tunemesh/trainer/lm/kernel"
@@ -42,7 +43,7 @@ func (f Files) StreamTuned() (*Stream, error) {
 	for _, t := range tensors {
 		s.adapter[t.Name] = t
 	}
-	s.lora = &model.LoRAConfig{Rank: cfg.Rank, Alpha: cfg.Alpha, RSLoRA: cfg.UseRSLoRA, TargetModules: cfg.TargetModules}
+	s.lora = new(loraOf(cfg))
 	return s, nil
 }
 
@@ -84,11 +85,10 @@ func (s *Stream) Adapts(tensor string) bool { a, _ := s.halves(tensor); return a
 
 // halves returns the adapter matrices A [rank, in] and B [out, rank] for a tensor.
 func (s *Stream) halves(tensor string) (a, b adapter.Tensor) {
-	const suffix = ".weight"
-	if s.adapter == nil || len(tensor) < len(suffix) {
+	module, ok := strings.CutSuffix(tensor, ".weight")
+	if !ok {
 		return a, b
 	}
-	module := tensor[:len(tensor)-len(suffix)]
 	return s.adapter[adapter.NameA(module)], s.adapter[adapter.NameB(module)]
 }
 

@@ -1,6 +1,10 @@
 package sample
 
-import "fmt"
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+)
 
 // Names of the artifacts with the splits.
 const (
@@ -127,4 +131,14 @@ type Summary struct {
 	Dropped  map[string]int64 `json:"dropped"`            // rows by reason
 	Redacted map[string]int64 `json:"redacted,omitempty"` // redacted personal data by kind
 	Relabels int64            `json:"relabels,omitempty"` // rows with another spelling of their label
+}
+
+// Draw returns n random samples of list, in their order. The same seed and stream give the same samples.
+func Draw(list []Sample, n int, seed, stream uint64) (out []Sample) {
+	drawn := rand.New(rand.NewPCG(seed, stream)).Perm(len(list))[:n]
+	slices.Sort(drawn)
+	for _, i := range drawn {
+		out = append(out, list[i])
+	}
+	return out
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"sort"
+	"slices"
 	"strings"
 
 	"github.com/tunemesh/tunemesh/trainer/lm/weights"
@@ -52,8 +52,7 @@ func Save(dir string, cfg Config, tensors []Tensor) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("adapter: save: %w", err)
 	}
-	sorted := append([]Tensor(nil), tensors...)
-	sort.Slice(sorted, func(i, j int) bool { return sorted[i].Name < sorted[j].Name })
+	sorted := slices.SortedFunc(slices.Values(tensors), byName)
 	infos := make([]weights.TensorInfo, len(sorted))
 	for i, t := range sorted {
 		if t.Rows*t.Cols != len(t.Data) {
@@ -126,6 +125,8 @@ func Load(dir string) (Config, []Tensor, error) {
 			return Config{}, nil, fmt.Errorf("adapter: load: module %s has only one of lora_A and lora_B", module)
 		}
 	}
-	sort.Slice(tensors, func(i, j int) bool { return tensors[i].Name < tensors[j].Name })
+	slices.SortFunc(tensors, byName)
 	return cfg, tensors, nil
 }
+
+func byName(a, b Tensor) int { return strings.Compare(a.Name, b.Name) }

@@ -8,6 +8,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/tunemesh/tunemesh/internal/human"
 	"github.com/tunemesh/tunemesh/trainer/lm/template/jinja"
 )
 
@@ -82,15 +83,7 @@ type PrefixError struct {
 func (e *PrefixError) Error() string {
 	n := len(commonPrefix(e.Prompt, e.Whole))
 	return fmt.Sprintf("the prompt ends with %q, but the conversation with the answer has %q there: training and inference would use different prompts",
-		clip(e.Prompt[n:]), clip(e.Whole[n:]))
-}
-
-// clip shortens s for an error message.
-func clip(s string) string {
-	if len(s) > 60 {
-		s = strings.ToValidUTF8(s[:60], "") + "..."
-	}
-	return s
+		human.Clip(e.Prompt[n:], 63), human.Clip(e.Whole[n:], 63))
 }
 
 func commonPrefix(a, b string) string {

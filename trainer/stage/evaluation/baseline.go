@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // baseline is the best result that is possible without a model: one answer for all samples, or a
@@ -121,4 +123,6 @@ func (m *inputs) frequencies() baseline {
 }
 
 // quoted returns the beginning of a label on one line, in quotes.
-func quoted(text string) string { return `"` + cut(strings.Join(strings.Fields(text), " "), 60) + `"` }
+func quoted(text string) string {
+	return `"` + human.Clip(strings.Join(strings.Fields(text), " "), 60) + `"`
+}

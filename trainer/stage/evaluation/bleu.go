@@ -49,11 +49,7 @@ func (c *BLEUCounts) Add(o BLEUCounts) {
 // penalty. Precisions of 0 are smoothed (method 3 of Chen and Cherry 2014, NIST's). With
 // effective set, it ignores n-grams that are longer than the answer.
 func (c BLEUCounts) BLEU(effective bool) float64 {
-	any := false
-	for _, k := range c.Correct {
-		any = any || k > 0
-	}
-	if !any {
+	if c.Correct == [bleuOrder]int{} {
 		return 0
 	}
 	halves, order, sum := 1.0, bleuOrder, 0.0

@@ -32,13 +32,13 @@ func calibrated(logprobs [][]float64) []int {
 	column := make([]float64, len(logprobs))
 	normal := make([]float64, len(logprobs))
 	for i, row := range logprobs {
-		normal[i] = logSum(row)
+		normal[i] = LogSum(row)
 	}
 	for label := range prior {
 		for i, row := range logprobs {
 			column[i] = row[label] - normal[i]
 		}
-		prior[label] = logSum(column)
+		prior[label] = LogSum(column)
 	}
 	out := make([]int, len(logprobs))
 	for i, row := range logprobs {
@@ -57,22 +57,22 @@ func calibrated(logprobs [][]float64) []int {
 func unlabeled(logprobs [][]float64) int {
 	n := 0
 	for _, row := range logprobs {
-		if logSum(row) < math.Log(0.5) {
+		if LogSum(row) < math.Log(0.5) {
 			n++
 		}
 	}
 	return n
 }
 
-// logSum returns log(Σ exp(x)) without overflow.
-func logSum(list []float64) float64 {
+// LogSum returns log(Σ exp(x)) without overflow.
+func LogSum[F float32 | float64](list []F) float64 {
 	top := math.Inf(-1)
 	for _, x := range list {
-		top = max(top, x)
+		top = max(top, float64(x))
 	}
 	sum := 0.0
 	for _, x := range list {
-		sum += math.Exp(x - top)
+		sum += math.Exp(float64(x) - top)
 	}
 	return top + math.Log(sum)
 }

@@ -3,6 +3,8 @@ package evaluation
 import (
 	"fmt"
 	"strings"
+
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // collapsed describes how a model has collapsed: "it gives an empty answer to all 64 test samples".
@@ -96,7 +98,7 @@ func loops(text string) bool {
 
 func allOf(n, total int) string {
 	if n == total {
-		return fmt.Sprintf("all %s", count(total, "test sample"))
+		return "all " + human.Plural(total, "test sample")
 	}
-	return fmt.Sprintf("%d of %s", n, count(total, "test sample"))
+	return fmt.Sprintf("%s of %s", human.Count(n), human.Plural(total, "test sample"))
 }

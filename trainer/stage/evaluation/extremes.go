@@ -1,12 +1,14 @@
 package evaluation
 
 import (
-	"bufio"
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
 	"slices"
+
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // SamplesFile is the name of the artifact with the worst and the best samples, one JSON object
@@ -40,29 +42,26 @@ type Extreme struct {
 // extremes sorts the samples by the tuned model's score and returns the worst and the best ones.
 // No sample is in both groups.
 func (m *inputs) extremes(base, tuned measured) []Extreme {
-	type scored struct {
-		sample int
-		score  float64
-	}
-	var list []scored
-	for i, s := range tuned.perSample.score {
+	var list []int
+	score := tuned.perSample.score
+	for i := range score {
 		if tuned.perSample.has(i) {
-			list = append(list, scored{i, s})
+			list = append(list, i)
 		}
 	}
-	slices.SortStableFunc(list, func(a, b scored) int { return cmp.Compare(a.score, b.score) })
+	slices.SortStableFunc(list, func(a, b int) int { return cmp.Compare(score[a], score[b]) })
 	n := min(keptSamples, (len(list)+1)/2)
 	var out []Extreme
-	add := func(end string, rank int, s scored) {
-		sm := &m.samples[s.sample]
+	add := func(end string, rank, i int) {
+		sm := &m.samples[i]
 		e := Extreme{
-			Rank: rank, End: end, Row: sm.Row, Prompt: cut(m.tok.Decode(sm.Tokens[:sm.PromptTokens], false), keptBytes), Target: cut(m.want(sm), keptBytes),
-			Score: s.score, BaseScore: base.perSample.score[s.sample], Metric: tuned.perSample.metric,
+			Rank: rank, End: end, Row: sm.Row, Prompt: human.Clip(m.tok.Decode(sm.Tokens[:sm.PromptTokens], false), keptBytes), Target: human.Clip(m.want(sm), keptBytes),
+			Score: score[i], BaseScore: base.perSample.score[i], Metric: tuned.perSample.metric,
 		}
 		if m.labels != nil {
-			e.Answer, e.BaseAnswer = m.summary.Labels[tuned.predicted[s.sample]], m.summary.Labels[base.predicted[s.sample]]
+			e.Answer, e.BaseAnswer = m.summary.Labels[tuned.predicted[i]], m.summary.Labels[base.predicted[i]]
 		} else {
-			e.Answer, e.BaseAnswer = cut(tuned.answers[s.sample], keptBytes), cut(base.answers[s.sample], keptBytes)
+			e.Answer, e.BaseAnswer = human.Clip(tuned.answers[i], keptBytes), human.Clip(base.answers[i], keptBytes)
 		}
 		out = append(out, e)
 	}
@@ -76,21 +75,13 @@ func (m *inputs) extremes(base, tuned measured) []Extreme {
 }
 
 func writeExtremes(path string, list []Extreme) error {
-	f, err := os.Create(path)
-	if err != nil {
-		return fmt.Errorf("evaluation: samples: %w", err)
-	}
-	defer f.Close()
-	w := bufio.NewWriter(f)
-	enc := json.NewEncoder(w)
+	var lines bytes.Buffer
+	enc := json.NewEncoder(&lines)
 	enc.SetEscapeHTML(false)
 	for _, e := range list {
 		if err := enc.Encode(e); err != nil {
 			return fmt.Errorf("evaluation: samples: %w", err)
 		}
 	}
-	if err := w.Flush(); err != nil {
-		return fmt.Errorf("evaluation: samples: %w", err)
-	}
-	return f.Close()
+	return os.WriteFile(path, lines.Bytes(), 0o644)
 }

@@ -1,8 +1,8 @@
 package evaluation
 
 import (
+	"cmp"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 
 	"github.com/tunemesh/tunemesh/api/contract"
@@ -81,9 +81,7 @@ func (m *inputs) readSamples(in contract.Input, emit *contract.Emitter) error {
 	for _, name := range []string{sample.TestFile, sample.ValidationFile, sample.TrainFile} {
 		f, err := in.FindName(name)
 		if err != nil {
-			if missing == nil {
-				missing = err
-			}
+			missing = cmp.Or(missing, err)
 			continue
 		}
 		if m.samples, err = sample.ReadFile(f.Path, 0); err != nil {
@@ -97,27 +95,15 @@ func (m *inputs) readSamples(in contract.Input, emit *contract.Emitter) error {
 			emit.Warn("NO_HELD_OUT", fmt.Sprintf("the test set is empty, so the evaluation uses %s, which was also used in training: the results say little about new data", name),
 				map[string]any{"split": name, "hint": "add data, or raise preprocessing.test_fraction"})
 		}
-		m.limitSamples()
+		if n := m.config.Evaluation.MaxSamples; n > 0 && n < len(m.samples) {
+			m.samples = sample.Draw(m.samples, n, m.config.Seed, 0x74657374)
+		}
 		return m.check()
 	}
 	if missing != nil {
 		return missing
 	}
 	return &contract.Error{Class: contract.ClassBadInput, Code: "NO_SAMPLES", Message: "there are no samples to evaluate with", Hint: "add data"}
-}
-
-// limitSamples applies evaluation.max_samples. It chooses samples at random, but always the same.
-func (m *inputs) limitSamples() {
-	n := m.config.Evaluation.MaxSamples
-	if n == 0 || n >= len(m.samples) {
-		return
-	}
-	keep := rand.New(rand.NewPCG(m.config.Seed, 0x74657374)).Perm(len(m.samples))[:n]
-	slices.Sort(keep)
-	for i, k := range keep {
-		m.samples[i] = m.samples[k]
-	}
-	m.samples = m.samples[:n]
 }
 
 func (m *inputs) check() error {

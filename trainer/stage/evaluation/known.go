@@ -22,19 +22,13 @@ const mentioned = 0.1
 // that was multiplied by small changes has many of them. Ten forms of a text say no more about a model
 // than one, and nothing at all if the model has learned another form.
 func (m *inputs) relate(ctx context.Context, in contract.Input) error {
-	m.unit, m.known = make([]int, len(m.samples)), map[int]bool{}
+	m.unit, m.known = upTo(len(m.samples)), map[int]bool{}
 	if m.split != sample.TestFile {
-		for i := range m.unit {
-			m.unit[i] = i
-		}
 		return nil
 	}
 	var tests alike.Index
 	all := func(int) bool { return true }
-	for i := range m.samples {
-		if m.unit[i] = i; i >= mostRelated {
-			continue
-		}
+	for i := range min(len(m.samples), mostRelated) {
 		t := alike.Of(m.compared(&m.samples[i]))
 		if of, share := tests.Nearest(t, all); share > 0 {
 			m.unit[i] = m.unit[of]
@@ -82,10 +76,7 @@ func (m *inputs) compared(s *sample.Sample) string {
 // model knows from the training. Without a list, it takes all samples.
 func (m *inputs) units(list []int, fresh bool) (units [][]int) {
 	if list == nil {
-		list = make([]int, len(m.samples))
-		for i := range list {
-			list[i] = i
-		}
+		list = upTo(len(m.samples))
 	}
 	at := map[int]int{}
 	for k, i := range list {
@@ -118,4 +109,13 @@ func (m *inputs) knows() int {
 		return 0
 	}
 	return n
+}
+
+// upTo returns the numbers from 0 to n-1.
+func upTo(n int) []int {
+	list := make([]int, n)
+	for i := range list {
+		list[i] = i
+	}
+	return list
 }

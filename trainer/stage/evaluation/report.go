@@ -3,9 +3,9 @@ package evaluation
 import (
 	"encoding/json"
 	"math"
-	"unicode/utf8"
 
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // OutputKey is the key of Report in the stage's output.
@@ -87,7 +87,7 @@ func (r Report) brief() Report {
 	answers := make([]Answer, len(r.Answers))
 	for i, a := range r.Answers {
 		for _, text := range []*string{&a.Input, &a.Target, &a.Base, &a.Tuned, &a.BaseLabel, &a.TunedLabel} {
-			*text = cut(*text, room)
+			*text = human.Clip(*text, room)
 		}
 		answers[i] = a
 	}
@@ -101,16 +101,4 @@ func (r Report) brief() Report {
 		}
 	}
 	return r
-}
-
-// cut shortens a text to at most n bytes without splitting a character.
-func cut(text string, n int) string {
-	if len(text) <= n {
-		return text
-	}
-	n = max(0, n-len("…"))
-	for n > 0 && !utf8.RuneStart(text[n]) {
-		n--
-	}
-	return text[:n] + "…"
 }

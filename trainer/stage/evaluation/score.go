@@ -142,10 +142,6 @@ func (p *perSample) loss() (Scores, error) {
 	for i := range p.nats {
 		nats, tokens = nats+p.nats[i], tokens+p.tokens[i]
 	}
-	return lossScores(nats, tokens)
-}
-
-func lossScores(nats float64, tokens int64) (Scores, error) {
 	loss := nats / float64(max(1, tokens)) // a test set can have only bad answers
 	if math.IsNaN(loss) || math.IsInf(loss, 0) {
 		return Scores{}, &contract.Error{Class: contract.ClassBadInput, Code: "LOSS_NOT_FINITE", Message: fmt.Sprintf("the model's loss is %v", loss), Hint: "the training has diverged; lower training.learning_rate"}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
 	"github.com/tunemesh/tunemesh/trainer/data/profile"
 	"github.com/tunemesh/tunemesh/trainer/data/sample"
 	"github.com/tunemesh/tunemesh/trainer/stage/training"
@@ -127,12 +128,12 @@ func (j judged) verdict() contract.Verdict {
 	values := func(r rival) string {
 		return fmt.Sprintf("%s: %s %s against %s", r.name, metric.Title, metric.Value(c.Tuned), metric.Value(r.value))
 	}
-	against := func(r rival) string { return values(r) + " on " + count(c.Samples, "test sample") + "." }
+	against := func(r rival) string { return values(r) + " on " + human.Plural(c.Samples, "test sample") + "." }
 	ahead := func(r rival) bool { return r.Difference != 0 && (r.Difference > 0) != c.LowerBetter }
 	worse := slices.IndexFunc(rivals, func(r rival) bool { return r.Significant && !ahead(r) && !r.generous })
 	switch {
 	case j.distinct < enough:
-		text := fmt.Sprintf("Too few samples to tell whether the tuned model is better: only %s. ", count(j.distinct, "test sample"))
+		text := fmt.Sprintf("Too few samples to tell whether the tuned model is better: only %s. ", human.Plural(j.distinct, "test sample"))
 		advice := j.advise(enough)
 		if j.distinct < c.Samples {
 			text = strings.TrimSuffix(text, ". ") + fmt.Sprintf(" (%d with those that are nearly the same). ", c.Samples)
@@ -204,11 +205,4 @@ func (m *inputs) advise(n int) string {
 		rows = max(rows, float64(n)*float64(s.Rows)/float64(s.Test)) // some rows are dropped
 	}
 	return fmt.Sprintf("About %d would do, which takes about %d rows of data.", n, roundUp(rows))
-}
-
-func count(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }

@@ -5,8 +5,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
-	"sort"
+	"slices"
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api/contract"
@@ -14,8 +15,9 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/data/profile"
 	"github.com/tunemesh/tunemesh/trainer/data/sample"
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
+	"github.com/tunemesh/tunemesh/trainer/lm/weights"
 	"github.com/tunemesh/tunemesh/trainer/stage/evaluation"
-	"github.com/tunemesh/tunemesh/trainer/stage/formats"
+	"github.com/tunemesh/tunemesh/trainer/stage/training"
 )
 
 // Names of artifacts.
@@ -42,7 +44,7 @@ type Card struct {
 	Parity   map[string]Parity  `json:"parity,omitempty"` // by exported form
 	Files    []FileCard         `json:"files"`
 
-	trained *trained // the parts of Training that the README uses
+	trained *training.Summary // Training, decoded
 }
 
 // BaseModel describes the base model.
@@ -123,7 +125,7 @@ func originalName(in contract.Input) string {
 }
 
 func describeBase(in contract.Input, c contract.Config, dir string, cfg model.Config, dtype string) (BaseModel, error) {
-	b := BaseModel{Name: c.Model, Source: in.BaseSource, Architecture: strings.Join(cfg.Architectures, ", "), Parameters: cfg.NumParams(), Context: cfg.MaxPositions, DType: formats.DTypes[dtype]}
+	b := BaseModel{Name: c.Model, Source: in.BaseSource, Architecture: strings.Join(cfg.Architectures, ", "), Parameters: cfg.NumParams(), Context: cfg.MaxPositions, DType: weights.TorchNames[dtype]}
 	for _, f := range in.Inputs {
 		if f.Stage == contract.ModelInputs && f.Name == "model.safetensors" {
 			b.SHA256 = f.SHA256
@@ -153,27 +155,19 @@ func frontMatter(text, field string) string {
 	return ""
 }
 
-// hashFiles describes all files at or below root, sorted by their names relative to dir.
-func hashFiles(dir, root string) ([]FileCard, error) {
-	var out []FileCard
-	err := filepath.WalkDir(filepath.Join(dir, root), func(path string, d fs.DirEntry, err error) error {
+// hashFiles describes all files below dir, sorted by their names relative to it.
+func hashFiles(dir string) (out []FileCard, err error) {
+	err = fs.WalkDir(os.DirFS(dir), ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
-		sum, size, err := filehash.Of(context.Background(), path)
-		if err != nil {
-			return err
-		}
-		name, err := filepath.Rel(dir, path)
-		if err != nil {
-			return err
-		}
-		out = append(out, FileCard{filepath.ToSlash(name), size, sum})
-		return nil
+		sum, size, err := filehash.Of(context.Background(), filepath.Join(dir, name))
+		out = append(out, FileCard{name, size, sum})
+		return err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("export: hash: %w", err)
 	}
-	sort.Slice(out, func(i, j int) bool { return out[i].Name < out[j].Name })
+	slices.SortFunc(out, func(a, b FileCard) int { return strings.Compare(a.Name, b.Name) })
 	return out, nil
 }

@@ -1,7 +1,7 @@
 package export
 
 import (
-	"fmt"
+	"bytes"
 	"image/color"
 	"math"
 	"os"
@@ -23,7 +23,7 @@ var (
 )
 
 // Curve writes a PNG file with the losses of a training run over its steps.
-func Curve(log history.Log, title, path string) (err error) {
+func Curve(log history.Log, title, path string) error {
 	p := plot.New()
 	p.Title.Text = title
 	p.Title.Padding = vg.Points(8)
@@ -46,7 +46,7 @@ func Curve(log history.Log, title, path string) (err error) {
 	if len(train) > 0 {
 		line, err := plotter.NewLine(train)
 		if err != nil {
-			return fmt.Errorf("export: training curve: %w", err)
+			return err
 		}
 		line.Color, line.Width = trainColor, vg.Points(2)
 		p.Add(line)
@@ -55,7 +55,7 @@ func Curve(log history.Log, title, path string) (err error) {
 	if len(eval) > 0 {
 		line, points, err := plotter.NewLinePoints(eval)
 		if err != nil {
-			return fmt.Errorf("export: training curve: %w", err)
+			return err
 		}
 		line.Color, line.Width = evalColor, vg.Points(2)
 		line.Dashes = []vg.Length{vg.Points(5), vg.Points(3)}
@@ -69,19 +69,11 @@ func Curve(log history.Log, title, path string) (err error) {
 
 	canvas := vgimg.NewWith(vgimg.UseWH(8*vg.Inch, 5*vg.Inch), vgimg.UseDPI(120))
 	p.Draw(draw.Crop(draw.New(canvas), vg.Points(8), -vg.Points(14), vg.Points(8), -vg.Points(8)))
-	f, err := os.Create(path)
-	if err != nil {
-		return fmt.Errorf("export: training curve: %w", err)
+	var image bytes.Buffer
+	if _, err := (vgimg.PngCanvas{Canvas: canvas}).WriteTo(&image); err != nil {
+		return err
 	}
-	defer func() {
-		if cerr := f.Close(); err == nil && cerr != nil {
-			err = fmt.Errorf("export: training curve: %w", cerr)
-		}
-	}()
-	if _, err := (vgimg.PngCanvas{Canvas: canvas}).WriteTo(f); err != nil {
-		return fmt.Errorf("export: training curve: %w", err)
-	}
-	return nil
+	return os.WriteFile(path, image.Bytes(), 0o644)
 }
 
 func appendFinite(xy plotter.XYs, step int, loss float64) plotter.XYs {

@@ -12,7 +12,6 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
 	"github.com/tunemesh/tunemesh/trainer/lm/tokenizer"
 	"github.com/tunemesh/tunemesh/trainer/lm/weights"
-	"github.com/tunemesh/tunemesh/trainer/stage/formats"
 	"github.com/tunemesh/tunemesh/trainer/tuned"
 )
 
@@ -35,7 +34,7 @@ func plan(dir string, cfg model.Config) (layout, error) {
 	count := map[string]int{}
 	for _, spec := range cfg.Tensors() {
 		info, ok := files.Info(spec.Name)
-		if !ok || formats.DTypes[info.DType] == "" {
+		if !ok || weights.TorchNames[info.DType] == "" {
 			return layout{}, tuned.Unusable(fmt.Errorf("tensor %s is missing or has dtype %q, want F32, F16 or BF16", spec.Name, info.DType))
 		}
 		t := weights.TensorInfo{Name: spec.Name, DType: info.DType, Shape: spec.Shape}
@@ -59,18 +58,18 @@ func writeFiles(base, dir, jinja string, stop []string, dtype string) error {
 	if err != nil {
 		return err
 	}
-	config["torch_dtype"] = quote(formats.DTypes[dtype])
+	config["torch_dtype"] = quote(weights.TorchNames[dtype])
 	if _, ok := config["dtype"]; ok { // its name in transformers 5
-		config["dtype"] = quote(formats.DTypes[dtype])
+		config["dtype"] = quote(weights.TorchNames[dtype])
 	}
 	delete(config, "_name_or_path")
 	for _, name := range []string{tokenizer.FileName, "special_tokens_map.json", "added_tokens.json", "tokenizer.model", "vocab.json", "merges.txt"} {
-		err := copyFile(filepath.Join(base, name), filepath.Join(dir, name))
+		err := tuned.CopyFile(base, dir, name)
 		if err != nil && (name == tokenizer.FileName || !errors.Is(err, fs.ErrNotExist)) {
 			return fmt.Errorf("export: %w", err)
 		}
 	}
-	if err := copyLicense(base, dir); err != nil {
+	if _, err := copyLicense(base, dir); err != nil {
 		return err
 	}
 	tokens, err := readObject(filepath.Join(base, "tokenizer_config.json"))
@@ -169,24 +168,13 @@ func quote(v any) json.RawMessage {
 	return data
 }
 
-// copyLicense copies the license files of the base model.
-func copyLicense(base, dir string) error {
+// copyLicense copies the license files of the base model and returns their names.
+func copyLicense(base, dir string) ([]string, error) {
 	names, err := licenseFiles(base)
-	if err != nil {
-		return err
-	}
 	for _, name := range names {
-		if err := copyFile(filepath.Join(base, name), filepath.Join(dir, name)); err != nil {
-			return fmt.Errorf("export: license: %w", err)
+		if err := tuned.CopyFile(base, dir, name); err != nil {
+			return nil, fmt.Errorf("export: license: %w", err)
 		}
 	}
-	return nil
-}
-
-func copyFile(from, to string) error {
-	data, err := os.ReadFile(from)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(to, data, 0o644)
+	return names, err
 }

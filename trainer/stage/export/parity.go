@@ -8,6 +8,7 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/data/sample"
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
 	"github.com/tunemesh/tunemesh/trainer/lm/weights"
+	"github.com/tunemesh/tunemesh/trainer/stage/evaluation"
 )
 
 // Parity compares an exported file with the tuned model, that is the base model and the adapter
@@ -193,7 +194,7 @@ func differs(format string, args ...any) *contract.Error {
 
 // divergence returns KL(p || q) in nats for two distributions given as logits.
 func divergence(p, q []float32) float64 {
-	lp, lq := logSum(p), logSum(q)
+	lp, lq := evaluation.LogSum(p), evaluation.LogSum(q)
 	sum := 0.0
 	for i := range p {
 		a, b := float64(p[i])-lp, float64(q[i])-lq
@@ -203,17 +204,4 @@ func divergence(p, q []float32) float64 {
 		return math.Inf(1)
 	}
 	return max(0, sum)
-}
-
-// logSum returns the logarithm of the sum of exponentials.
-func logSum(x []float32) float64 {
-	top := math.Inf(-1)
-	for _, v := range x {
-		top = max(top, float64(v))
-	}
-	sum := 0.0
-	for _, v := range x {
-		sum += math.Exp(float64(v) - top)
-	}
-	return top + math.Log(sum)
 }

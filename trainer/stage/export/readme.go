@@ -1,12 +1,14 @@
 package export
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
 	"github.com/tunemesh/tunemesh/trainer/lm/template"
 
 	"github.com/tunemesh/tunemesh/trainer/tuned"
@@ -41,23 +43,21 @@ func (c Card) readme(tuning, templateName string) string {
 		line("        dataset: {type: private, name: %s}", yaml(c.dataName()))
 		line("        metrics:")
 		for _, k := range m.Comparisons {
-			line("          - {type: %s, name: %s, value: %.6g}", orElse(hubMetrics[k.Metric], k.Metric), yaml(contract.MetricOf(k.Metric).Title), k.Tuned)
+			line("          - {type: %s, name: %s, value: %.6g}", cmp.Or(hubMetrics[k.Metric], k.Metric), yaml(contract.MetricOf(k.Metric).Title), k.Tuned)
 		}
 	}
 	line("---")
 	line("")
 	line("# %s", plain(c.RunID))
 	line("")
-	line("A fine-tuned version of %s for %s, trained with %s on %s.", plain(orElse(c.Base.Name, "a base model")), plain(c.Task), tuning, plain(c.dataName()))
+	line("A fine-tuned version of %s for %s, trained with %s on %s.", plain(cmp.Or(c.Base.Name, "a base model")), plain(c.Task), tuning, plain(c.dataName()))
 	if m := c.Metrics; m != nil {
-		line("")
-		line("## Evaluation")
-		line("")
+		line("\n## Evaluation\n")
 		if m.Verdict.Text != "" {
 			line("%s", plain(m.Verdict.Text))
 			line("")
 		}
-		line("Results on %s:", count(m.TestSamples, m.Sample()))
+		line("Results on %s:", human.Plural(m.TestSamples, m.Sample()))
 		line("")
 		for i, row := range m.Table() {
 			line("| %s |", strings.Join(row, " | "))
@@ -78,9 +78,7 @@ func (c Card) readme(tuning, templateName string) string {
 		}
 	}
 	c.forms(line)
-	line("")
-	line("## Training")
-	line("")
+	line("\n## Training\n")
 	c.training(tuning, line)
 	if p := c.Prepared; p != nil {
 		line("- samples: %d training, %d validation, %d test", p.Train, p.Validation, p.Test)
@@ -98,7 +96,7 @@ func (c Card) readme(tuning, templateName string) string {
 		line("- data cleaning: removed %s, redacted %s", counts(p.Dropped, "row", "rows"), counts(p.Redacted, "item of personal data", "items of personal data"))
 	}
 	line("")
-	line("The license of the base model (%s) also applies to this model, and so do any rights to the training data.", plain(orElse(c.Base.License, "unknown")))
+	line("The license of the base model (%s) also applies to this model, and so do any rights to the training data.", plain(cmp.Or(c.Base.License, "unknown")))
 	return b.String()
 }
 
@@ -106,7 +104,7 @@ func (c Card) dataName() string {
 	if c.Data == nil {
 		return "private data"
 	}
-	return orElse(c.Data.Name, c.Data.File)
+	return cmp.Or(c.Data.Name, c.Data.File)
 }
 
 // forms lists the exported files and how closely each matches the tuned model.
@@ -114,9 +112,7 @@ func (c Card) forms(line func(format string, args ...any)) {
 	if len(c.Parity) == 0 {
 		return
 	}
-	line("")
-	line("## Files")
-	line("")
+	line("\n## Files\n")
 	line("Each file was loaded after the export, and its predictions were compared with those of the tuned model at %d positions:", c.positions())
 	line("")
 	line("| file | largest logit difference | mean KL divergence (nats) | same top token | note |")
@@ -136,9 +132,7 @@ func (c Card) forms(line func(format string, args ...any)) {
 
 // use describes how to ask the exported model.
 func (c Card) use(line func(format string, args ...any)) {
-	line("")
-	line("## Use")
-	line("")
+	line("\n## Use\n")
 	switch p := c.Prepared; {
 	case p == nil || p.Template == "":
 		line("The model continues texts. It needs no chat template.")
@@ -188,25 +182,14 @@ func counts(by map[string]int64, one, many string) string {
 			parts = append(parts, fmt.Sprintf("%d %s", n, strings.ReplaceAll(plain(name), "_", " ")))
 		}
 	}
-	word := many
-	if sum == 1 {
-		word = one
-	}
 	if sum == 0 {
 		return "no " + many
 	}
-	return fmt.Sprintf("%d %s (%s)", sum, word, strings.Join(parts, ", "))
+	return fmt.Sprintf("%s (%s)", human.Many(sum, one, many), strings.Join(parts, ", "))
 }
 
 // hubMetrics maps metrics to their types on Hugging Face, where these differ.
 var hubMetrics = map[string]string{"macro_f1": "f1", "token_f1": "f1", "rouge_1": "rouge", "rouge_2": "rouge", "rouge_l": "rouge", "rouge_lsum": "rouge"}
-
-func orElse(a, b string) string {
-	if a == "" {
-		return b
-	}
-	return a
-}
 
 // yaml quotes a text for YAML, where JSON strings are valid double-quoted strings.
 func yaml(s string) string { return string(quote(s)) }

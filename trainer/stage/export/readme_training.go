@@ -3,6 +3,8 @@ package export
 import (
 	"fmt"
 	"strings"
+
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // training describes how the model was trained, which can differ from the config.
@@ -49,29 +51,21 @@ func (c Card) training(tuning string, line func(format string, args ...any)) {
 func (c Card) length() string {
 	t, done := c.Settings.Training, c.trained
 	if done == nil {
-		return "at most " + count(t.Epochs, "epoch")
+		return "at most " + human.Plural(t.Epochs, "epoch")
 	}
 	words := fmt.Sprintf("%.3g epochs, ", done.Epochs)
 	switch {
 	case t.MaxSteps == 0 && done.Epochs < float64(t.Epochs):
-		words = fmt.Sprintf("%.3g of %s, ", done.Epochs, count(t.Epochs, "epoch"))
+		words = fmt.Sprintf("%.3g of %s, ", done.Epochs, human.Plural(t.Epochs, "epoch"))
 	case done.Epochs == 1:
 		words = "1 epoch, "
 	}
-	words += count(done.Steps, "step")
+	words += human.Plural(done.Steps, "step")
 	switch {
 	case done.EarlyStopped:
-		words += fmt.Sprintf("; stopped early after %s without a better loss", count(t.Patience, "evaluation"))
+		words += fmt.Sprintf("; stopped early after %s without a better loss", human.Plural(t.Patience, "evaluation"))
 	case t.MaxSteps > 0:
 		words += ", limited by training.max_steps"
 	}
 	return words
-}
-
-// count formats a number with its noun: 1 step, 2 steps.
-func count(n int, what string) string {
-	if n != 1 {
-		what += "s"
-	}
-	return fmt.Sprintf("%d %s", n, what)
 }

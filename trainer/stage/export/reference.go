@@ -202,10 +202,7 @@ func (c *checkedSource) worstRow(name string, from weights.TensorInfo, data []by
 	if err != nil {
 		return 0, 0, err
 	}
-	rows, cols := 1, from.Shape[len(from.Shape)-1]
-	for _, d := range from.Shape[:len(from.Shape)-1] {
-		rows *= d
-	}
+	rows, cols := weights.Elements(from.Shape[:len(from.Shape)-1]), from.Shape[len(from.Shape)-1]
 	if rows == 0 || cols == 0 {
 		return 0, 0, nil
 	}

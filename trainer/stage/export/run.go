@@ -15,7 +15,7 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/data/sample"
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
 	"github.com/tunemesh/tunemesh/trainer/lm/template"
-	"github.com/tunemesh/tunemesh/trainer/stage/formats"
+	"github.com/tunemesh/tunemesh/trainer/lm/weights"
 	"github.com/tunemesh/tunemesh/trainer/stage/progress"
 	"github.com/tunemesh/tunemesh/trainer/stage/training/history"
 	"github.com/tunemesh/tunemesh/trainer/tuned"
@@ -248,7 +248,7 @@ func (e *exporter) step(bytes int64) {
 // warnIfRounded warns if rounding to the number format loses much of the training's effect.
 func (e *exporter) warnIfRounded(p Parity) {
 	if p.MaxDelta > p.TrainedDelta/2 {
-		e.emit.Warn("LOST_IN_ROUNDING", fmt.Sprintf("rounding to %s loses much of the training: the merged model's logits are off by up to %.3g, but the training changed them by only %.3g", formats.DTypes[e.layout.dtype], p.MaxDelta, p.TrainedDelta),
+		e.emit.Warn("LOST_IN_ROUNDING", fmt.Sprintf("rounding to %s loses much of the training: the merged model's logits are off by up to %.3g, but the training changed them by only %.3g", weights.TorchNames[e.layout.dtype], p.MaxDelta, p.TrainedDelta),
 			map[string]any{"hint": "use the base model with the adapter, which has full precision"})
 	}
 }
@@ -299,7 +299,7 @@ func (e *exporter) curve() error {
 		return err
 	}
 	if err := Curve(log, "Training of "+e.in.RunID, filepath.Join(e.in.OutputDir, CurveFile)); err != nil {
-		return err
+		return fmt.Errorf("export: training curve: %w", err)
 	}
 	e.artifacts[CurveFile] = contract.Artifact{Path: CurveFile}
 	return nil
@@ -329,17 +329,14 @@ func (e *exporter) describe() error {
 		}
 	}
 	e.artifacts[ReadmeFile] = contract.Artifact{Path: ReadmeFile}
-	names, err := licenseFiles(e.files.Base)
+	names, err := copyLicense(e.files.Base, e.in.OutputDir)
 	if err != nil {
-		return err
-	}
-	if err := copyLicense(e.files.Base, e.in.OutputDir); err != nil {
 		return err
 	}
 	for _, name := range names {
 		e.artifacts[name] = contract.Artifact{Path: name}
 	}
-	if e.card.Files, err = hashFiles(e.in.OutputDir, ""); err != nil {
+	if e.card.Files, err = hashFiles(e.in.OutputDir); err != nil {
 		return err
 	}
 	if err := atomicfile.WriteJSON(filepath.Join(e.in.OutputDir, CardFile), e.card); err != nil {
@@ -350,7 +347,7 @@ func (e *exporter) describe() error {
 }
 
 func (e *exporter) result() contract.Result {
-	s := Summary{Files: e.card.Files, Parity: e.card.Parity, DType: formats.DTypes[e.layout.dtype]}
+	s := Summary{Files: e.card.Files, Parity: e.card.Parity, DType: weights.TorchNames[e.layout.dtype]}
 	for _, f := range s.Files {
 		s.Bytes += f.Size
 	}

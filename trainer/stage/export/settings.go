@@ -7,41 +7,13 @@ import (
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/data/profile"
 	"github.com/tunemesh/tunemesh/trainer/data/sample"
+	"github.com/tunemesh/tunemesh/trainer/stage/training"
 )
 
-// trained holds the parts of the training stage's output that the card uses.
-type trained struct {
-	Engine        string   `json:"engine"`
-	Objective     string   `json:"objective"`
-	Steps         int      `json:"steps"`
-	Epochs        float64  `json:"epochs"` // passes over the data
-	ExportedStep  int      `json:"exported_step"`
-	EarlyStopped  bool     `json:"early_stopped"`
-	LearningRate  float64  `json:"learning_rate"`
-	BatchSize     int      `json:"batch_size"`
-	GradientAccum int      `json:"gradient_accumulation"`
-	PackingTokens int      `json:"packing_tokens"`
-	BasePrecision string   `json:"base_precision"`
-	Compute       string   `json:"compute"`
-	Bits          []string `json:"bits"` // how the steps were computed
-
-	Continued *continued `json:"continued_adapter"`
-}
-
-// continued is the adapter from which the training continued, with its settings.
-type continued struct {
-	From          string   `json:"from"` // job id or folder name
-	SHA256        string   `json:"sha256"`
-	Rank          int      `json:"rank"`
-	Alpha         float64  `json:"alpha"`
-	RSLoRA        bool     `json:"use_rslora"`
-	TargetModules []string `json:"target_modules"`
-}
-
 // readTrained decodes the output of the training stage, if there is one.
-func readTrained(output json.RawMessage) (done trained, ok bool) {
+func readTrained(output json.RawMessage) (done training.Summary, ok bool) {
 	if output == nil || json.Unmarshal(output, &done) != nil {
-		return trained{}, false
+		return training.Summary{}, false
 	}
 	return done, true
 }
@@ -49,12 +21,12 @@ func readTrained(output json.RawMessage) (done trained, ok bool) {
 // auto is the config value that leaves the choice to a stage.
 const auto = "auto"
 
-// crossEntropy is the objective of every training that does not compare answers.
+// crossEntropy is the objective of every training run that does not compare answers.
 const crossEntropy = "cross_entropy"
 
 // effectiveSettings returns the job's config with the values that the stages chose for the
 // settings that it leaves open.
-func effectiveSettings(c contract.Config, profile *profile.Profile, prepared *sample.Summary, done *trained) contract.Config {
+func effectiveSettings(c contract.Config, profile *profile.Profile, prepared *sample.Summary, done *training.Summary) contract.Config {
 	if profile != nil {
 		choose(&c.Dataset.Format, profile.Format.Kind)
 	}

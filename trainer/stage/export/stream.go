@@ -1,6 +1,7 @@
 package export
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -46,10 +47,7 @@ func writeTensor(ctx context.Context, w *weights.Writer, src *tuned.Stream, t we
 	if dtype != t.DType {
 		return fmt.Errorf("its dtype is %s, but it was %s when the export started", dtype, t.DType)
 	}
-	rows, cols := 1, t.Shape[len(t.Shape)-1]
-	for _, d := range t.Shape[:len(t.Shape)-1] {
-		rows *= d
-	}
+	rows, cols := weights.Elements(t.Shape[:len(t.Shape)-1]), t.Shape[len(t.Shape)-1]
 	if rows == 0 || cols == 0 {
 		return nil
 	}
@@ -80,11 +78,7 @@ func writeTensor(ctx context.Context, w *weights.Writer, src *tuned.Stream, t we
 
 // merge adds the adapter to some rows of a tensor, from data to out, on all cores.
 func merge(src *tuned.Stream, t weights.TensorInfo, out, data []byte, first, cols int) error {
-	rows, err := t.Bytes()
-	if err != nil {
-		return err
-	}
-	stride := int(rows) / t.Shape[0]
+	stride := cols * weights.Width(t.DType)
 	n := len(data) / stride
 	workers := min(runtime.GOMAXPROCS(0), n)
 	errs := make([]error, workers)
@@ -106,10 +100,5 @@ func merge(src *tuned.Stream, t weights.TensorInfo, out, data []byte, first, col
 		})
 	}
 	wait.Wait()
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return cmp.Or(errs...)
 }

@@ -44,7 +44,7 @@ func Check(modelDir string, list []string) error {
 			return tuned.Unusable(fmt.Errorf("tensor %s is missing in %s", spec.Name, filepath.Base(modelDir)))
 		case !slices.Equal(info.Shape, spec.Shape):
 			return tuned.Unusable(fmt.Errorf("tensor %s has shape %v, but config.json requires %v", spec.Name, info.Shape, spec.Shape))
-		case DTypes[info.DType] == "":
+		case weights.TorchNames[info.DType] == "":
 			return tuned.Unusable(fmt.Errorf("tensor %s has dtype %s, want F32, F16 or BF16", spec.Name, info.DType))
 		}
 	}
@@ -63,6 +63,3 @@ var GGUF = map[string]string{"f32": "F32", "f16": "F16", "bf16": "BF16", "q8_0":
 
 // Names lists the GGUF types of the config for a message.
 func Names() string { return strings.Join(slices.Sorted(maps.Keys(GGUF)), ", ") }
-
-// DTypes maps the dtypes of safetensors files to their names in config.json.
-var DTypes = map[string]string{weights.F32: "float32", weights.F16: "float16", weights.BF16: "bfloat16"}

@@ -4,7 +4,7 @@
 // write the samples.
 //
 // The hash of a row's input and the job's seed determine its split, separately for each
-// class. The same file and seed therefore give the same splits on every machine and with any
+// class. The same file and seed therefore give the same splits on every node and with any
 // number of cores, and rows with the same input are always in the same split.
 //
 // Between the passes the stage keeps about 70 bytes for each distinct row, of which 16 are

@@ -2,8 +2,10 @@ package preprocessing
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/tunemesh/tunemesh/api/contract"
+	"github.com/tunemesh/tunemesh/internal/human"
 	"github.com/tunemesh/tunemesh/trainer/data/records"
 	"github.com/tunemesh/tunemesh/trainer/data/table"
 	"github.com/tunemesh/tunemesh/trainer/lm/template"
@@ -24,11 +26,7 @@ func countLabels(s *survey, p *prompter) (labelTokens, error) {
 	}
 	out := make(labelTokens, len(s.names))
 	for class, name := range s.names {
-		segments, err := p.segments(&records.Record{Input: "x"}, name, nil)
-		if err != nil {
-			return nil, badExample(s.file, s.classes.All[class].FirstRow, fmt.Errorf("label %s: %w", table.Quoted(name), err))
-		}
-		mask, err := lossMask(p.model.encoder, segments)
+		mask, err := p.lossMask(name)
 		if err != nil {
 			return nil, badExample(s.file, s.classes.All[class].FirstRow, fmt.Errorf("label %s: %w", table.Quoted(name), err))
 		}
@@ -41,29 +39,25 @@ func countLabels(s *survey, p *prompter) (labelTokens, error) {
 	return out, nil
 }
 
-func lossMask(t *tokenizer.Tokenizer, segments []template.Segment) (mask []bool, err error) {
+// lossMask returns which tokens of a sample with this label count in the loss.
+func (p *prompter) lossMask(label string) (mask []bool, err error) {
 	defer tokenizer.Recover(&err)
-	_, mask = template.Tokens(t, segments)
-	return mask, nil
+	segments, err := p.segments(&records.Record{Input: "x"}, label, nil)
+	if err == nil {
+		_, mask = template.Tokens(p.model.encoder, segments)
+	}
+	return mask, err
 }
 
 // longest returns the class with the longest label, or -1 without labels.
-func (l labelTokens) longest() int {
-	longest := -1
-	for class, n := range l {
-		if longest < 0 || n > l[longest] {
-			longest = class
-		}
-	}
-	return longest
-}
+func (l labelTokens) longest() int { return slices.Index(l, l.max()) }
 
 // max returns the number of tokens of the longest label.
 func (l labelTokens) max() int {
-	if class := l.longest(); class >= 0 {
-		return l[class]
+	if len(l) == 0 {
+		return 0
 	}
-	return 0
+	return slices.Max(l)
 }
 
 // labelFault returns an error if a label fits after no text, or after too few. Otherwise the
@@ -75,11 +69,7 @@ func (w *writer) labelFault(s *survey) *contract.Error {
 	}
 	tokens, class := w.labels[longest], s.classes.All[longest]
 	fault := &contract.Error{Class: contract.ClassBadInput, Code: "LABEL_TOO_LONG", Row: class.FirstRow, Column: w.summary.LabelColumn}
-	rows := "1 row"
-	if class.Rows > 1 {
-		rows = fmt.Sprintf("%d rows", class.Rows)
-	}
-	label := fmt.Sprintf("the label %s (%s) takes %d tokens", table.Quoted(s.names[longest]), rows, tokens)
+	label := fmt.Sprintf("the label %s (%s) takes %d tokens", table.Quoted(s.names[longest]), human.Plural(class.Rows, "row"), tokens)
 	// If no text fits, the label is the cause only if it is too long on its own.
 	prompt, after := 0, ""
 	if w.kept()+w.left[noRoom].count > 0 {

@@ -1,8 +1,6 @@
 package preprocessing
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -12,6 +10,7 @@ import (
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/lm/template"
 	"github.com/tunemesh/tunemesh/trainer/lm/tokenizer"
+	"github.com/tunemesh/tunemesh/trainer/tuned"
 )
 
 // baseModel holds the parts of the base model that preprocessing needs: no weights.
@@ -34,71 +33,30 @@ func loadModel(in contract.Input, c contract.Config) (*baseModel, error) {
 }
 
 func readModel(dir string, c contract.Config) (*baseModel, error) {
-	unusable := func(err error) error {
-		return &contract.Error{Class: contract.ClassUnsupported, Code: "UNUSABLE_MODEL", Message: err.Error(), Field: "model", Hint: "choose another base model, or fix this one"}
-	}
-	raw, err := os.ReadFile(filepath.Join(dir, "tokenizer.json"))
+	tok, sum, err := tuned.Tokenizer(dir)
 	if err != nil {
-		return nil, unusable(fmt.Errorf("cannot read the base model's tokenizer: %w", err))
+		return nil, err
 	}
-	tok, err := tokenizer.Parse(raw)
-	if err != nil {
-		return nil, unusable(fmt.Errorf("cannot read the base model's tokenizer: %w", err))
-	}
-	sum := sha256.Sum256(raw)
-	m := &baseModel{encoder: tok, sha256: hex.EncodeToString(sum[:])}
-	m.special = template.ControlTokens(tok)
+	// Any architecture will do, and so will a folder without a config.
 	var config struct {
 		Context int `json:"max_position_embeddings"`
 	}
-	if err := readJSON(filepath.Join(dir, "config.json"), &config); err != nil {
-		return nil, unusable(err)
+	data, err := os.ReadFile(filepath.Join(dir, "config.json"))
+	if err == nil {
+		err = json.Unmarshal(data, &config)
 	}
-	m.context = config.Context
-	if m.eos, err = eosToken(dir); err != nil {
-		return nil, unusable(err)
+	if err != nil && !os.IsNotExist(err) {
+		return nil, tuned.Unusable(fmt.Errorf("config.json: %w", err))
 	}
-	switch {
-	case c.Task == "completion":
-	default:
-		m.template, err = template.Open(dir, c.Template)
+	m := &baseModel{encoder: tok, sha256: sum, special: template.ControlTokens(tok), context: config.Context}
+	if _, m.eos, err = template.Source(dir); err != nil {
+		return nil, tuned.Unusable(err)
 	}
-	if err != nil {
+	if c.Task == "completion" {
+		return m, nil
+	}
+	if m.template, err = template.Open(dir, c.Template); err != nil {
 		return nil, &contract.Error{Class: contract.ClassConfig, Code: "NO_TEMPLATE", Message: err.Error(), Field: "template", Hint: "set template in the job's config to one of " + strings.Join(template.Names(), ", ")}
 	}
 	return m, nil
-}
-
-func readJSON(path string, v any) error {
-	data, err := os.ReadFile(path)
-	if os.IsNotExist(err) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	if err := json.Unmarshal(data, v); err != nil {
-		return fmt.Errorf("%s: %w", filepath.Base(path), err)
-	}
-	return nil
-}
-
-// eosToken reads the model's end token from tokenizer_config.json, where it is a string or
-// an object with the field content. It returns "" if there is none.
-func eosToken(dir string) (string, error) {
-	var c struct {
-		EOS json.RawMessage `json:"eos_token"`
-	}
-	if err := readJSON(filepath.Join(dir, "tokenizer_config.json"), &c); err != nil {
-		return "", err
-	}
-	var text string
-	if json.Unmarshal(c.EOS, &text) == nil {
-		return text, nil
-	}
-	var token struct {
-		Content string `json:"content"`
-	}
-	_ = json.Unmarshal(c.EOS, &token) // a missing or null token leaves Content empty
-	return token.Content, nil
 }

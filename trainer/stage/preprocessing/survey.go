@@ -1,6 +1,7 @@
 package preprocessing
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -170,12 +171,7 @@ func (s *survey) divide() error {
 		s.names = append(s.names, name)
 		order = append(order, i)
 	}
-	slices.SortFunc(order, func(a, b int) int {
-		if s.names[a] < s.names[b] {
-			return -1
-		}
-		return 1
-	})
+	slices.SortFunc(order, func(a, b int) int { return cmp.Compare(s.names[a], s.names[b]) })
 	sizes := make([]int, len(order))
 	for k, i := range order {
 		slices.Sort(s.points[i])
@@ -295,9 +291,7 @@ func (s *survey) labels() []string {
 	if s.config.Task != "classification" {
 		return nil
 	}
-	sorted := slices.Clone(s.names)
-	slices.Sort(sorted)
-	return sorted
+	return slices.Sorted(slices.Values(s.names))
 }
 
 // bitset holds a bit for each row.

@@ -2,9 +2,7 @@ package training
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"path/filepath"
-	"slices"
 
 	"github.com/tunemesh/tunemesh/trainer/data/sample"
 )
@@ -16,13 +14,7 @@ func (t *trainer) capValidation() {
 	if all <= most {
 		return
 	}
-	drawn := rand.New(rand.NewPCG(t.config.Seed, 0x6576616c)).Perm(all)[:most]
-	slices.Sort(drawn)
-	picked := make([]sample.Sample, 0, most)
-	for _, i := range drawn {
-		picked = append(picked, t.validation[i])
-	}
-	t.validation = picked
+	t.validation = sample.Draw(t.validation, most, t.config.Seed, 0x6576616c)
 	t.emit.Info(fmt.Sprintf("the validation loss is computed on %d of the %d validation samples, chosen at random", most, all),
 		map[string]any{"samples": most, "of": all, "field": "training.max_eval_samples"})
 }

@@ -1,11 +1,13 @@
 package training
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
+
+	"github.com/tunemesh/tunemesh/internal/human"
 )
 
 // maxChanges is the number of changes that a message lists.
@@ -22,17 +24,14 @@ func changes(before, now []byte) string {
 	maps.Copy(both, is)
 	var list []string
 	for _, name := range slices.Sorted(maps.Keys(both)) {
-		if was[name] != is[name] {
-			list = append(list, fmt.Sprintf("%s was %s and is %s", name, orNotSet(was[name]), orNotSet(is[name])))
+		if was[name] != is[name] { // the document omits zeros
+			list = append(list, fmt.Sprintf("%s was %s and is %s", name, cmp.Or(was[name], "not set"), cmp.Or(is[name], "not set")))
 		}
-	}
-	if more := len(list) - maxChanges; more > 0 {
-		list = append(list[:maxChanges], fmt.Sprintf("and %d more", more))
 	}
 	if len(list) == 0 {
 		return ""
 	}
-	return ": " + strings.Join(list, ", ")
+	return ": " + human.List(list, maxChanges)
 }
 
 // fields returns the values in a settings document by config field.
@@ -49,12 +48,4 @@ func fields(document []byte) map[string]string {
 		out["training."+name] = string(value)
 	}
 	return out
-}
-
-// orNotSet replaces an empty value, because the document omits zeros.
-func orNotSet(value string) string {
-	if value == "" {
-		return "not set"
-	}
-	return value
 }

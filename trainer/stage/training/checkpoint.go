@@ -8,7 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"sort"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -30,7 +30,7 @@ const (
 	keepSteps    = 2 // number of step_N folders to keep
 )
 
-// Fingerprint identifies the training that a checkpoint belongs to. A checkpoint with
+// Fingerprint identifies the training run that a checkpoint belongs to. A checkpoint with
 // another fingerprint cannot be continued.
 type Fingerprint struct {
 	Config string `json:"config_sha256"`
@@ -63,7 +63,7 @@ type State struct {
 	Log           history.Log      `json:"log"`
 
 	// Chosen holds the settings that the config leaves open. They stay the same when
-	// another machine continues the training.
+	// another node continues the training run.
 	Chosen ChosenSettings `json:"chosen"`
 	// Bits describes how the steps so far were computed. It has more than one entry if
 	// the engine, the precision or the processor changed on the way.
@@ -201,29 +201,16 @@ func (s Store) Verify(name string) error {
 // Newest returns the name and the state of the checkpoint with the most steps among the
 // valid ones with fingerprint fp, or "" if there is none. It calls skipped with the reason
 // for each checkpoint that cannot be used.
-func (s Store) Newest(fp Fingerprint, skipped func(name, reason string)) (string, State, error) {
+func (s Store) Newest(fp Fingerprint, skipped func(name, reason string)) (name string, newest State, err error) {
 	names, err := s.list()
-	if err != nil {
-		return "", State{}, err
-	}
-	type found struct {
-		name  string
-		state State
-	}
-	var valid []found
-	for _, name := range names {
-		state, err := s.check(name, fp)
-		if err != nil {
-			skipped(name, err.Error())
-			continue
+	for _, n := range names {
+		if state, err := s.check(n, fp); err != nil {
+			skipped(n, err.Error())
+		} else if name == "" || state.Step > newest.Step {
+			name, newest = n, state
 		}
-		valid = append(valid, found{name, state})
 	}
-	if len(valid) == 0 {
-		return "", State{}, nil
-	}
-	sort.SliceStable(valid, func(i, j int) bool { return valid[i].state.Step > valid[j].state.Step })
-	return valid[0].name, valid[0].state, nil
+	return name, newest, err
 }
 
 func (s Store) check(name string, fp Fingerprint) (State, error) {
@@ -262,13 +249,11 @@ func (s Store) list() ([]string, error) {
 	}
 	var names []string
 	for _, e := range entries {
-		if _, ok := number(e.Name(), "step_"); ok && e.IsDir() {
-			names = append(names, e.Name())
-		} else if _, ok := number(e.Name(), "epoch_"); ok && e.IsDir() {
+		_, step := number(e.Name(), "step_")
+		if _, epoch := number(e.Name(), "epoch_"); (step || epoch) && e.IsDir() {
 			names = append(names, e.Name())
 		}
 	}
-	sort.Strings(names)
 	return names, nil
 }
 
@@ -289,8 +274,8 @@ func (s Store) Prune(keep string) error {
 			}
 		}
 	}
-	sort.Sort(sort.Reverse(sort.IntSlice(steps)))
-	for _, n := range steps[min(keepSteps, len(steps)):] {
+	slices.Sort(steps)
+	for _, n := range steps[:max(0, len(steps)-keepSteps)] {
 		name := "step_" + strconv.Itoa(n)
 		if name == keep {
 			continue

@@ -1,8 +1,6 @@
 package training
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"os"
@@ -59,8 +57,7 @@ func (t *trainer) loadInitAdapter(in contract.Input) error {
 		return adapterError("BAD_ADAPTER", err.Error(), "")
 	}
 	if _, err := tuned.Fit(config, tensors, params); err != nil {
-		var fault *contract.Error
-		if errors.As(err, &fault) {
+		if fault, ok := errors.AsType[*contract.Error](err); ok {
 			fault.Field, fault.Hint = "training.init_adapter", "choose the base model that the adapter was trained on"
 		}
 		return err
@@ -70,7 +67,7 @@ func (t *trainer) loadInitAdapter(in contract.Input) error {
 		return fmt.Errorf("training: adapter: %w", err)
 	}
 	if !ofJob {
-		name = filepath.Base(filepath.Clean(name)) // the full path means nothing on other machines
+		name = filepath.Base(filepath.Clean(name)) // the full path means nothing on other nodes
 	}
 	t.config.Training, t.initial = chosen, tensors
 	t.continued = &Continued{From: name, SHA256: sum.SHA256, Rank: chosen.Rank, Alpha: chosen.Alpha, RSLoRA: chosen.RSLoRA, TargetModules: chosen.TargetModules}
@@ -138,8 +135,7 @@ func baseSHA256(in contract.Input) string {
 		return ""
 	}
 	slices.Sort(sums)
-	h := sha256.Sum256([]byte(strings.Join(sums, "\n")))
-	return hex.EncodeToString(h[:])
+	return hash(strings.Join(sums, "\n"))
 }
 
 func adapterError(code, message, hint string) *contract.Error {

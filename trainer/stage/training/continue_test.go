@@ -18,6 +18,7 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/lm/model"
 	"github.com/tunemesh/tunemesh/trainer/stage/stagetest"
 	"github.com/tunemesh/tunemesh/trainer/stage/training"
+	"github.com/tunemesh/tunemesh/trainer/tuned"
 )
 
 const earlier = "job_01JDCK3V5W8M2N4P6Q7R8S9T0V"
@@ -27,7 +28,7 @@ func adapterOf(t *testing.T) (dir string, s training.Summary) {
 	t.Helper()
 	in := job(t, `{"model":"tiny","export":{"skip_merged":true},"training":{"epochs":3,"batch_size":4,"gradient_accumulation":2,"rank":3,"alpha":5,"use_rslora":true,"target_modules":["v_proj","q_proj"],"learning_rate":0.01,"load_best":false}}`)
 	s, _ = trained(t, in)
-	return filepath.Join(in.OutputDir, training.AdapterFolder), s
+	return filepath.Join(in.OutputDir, tuned.AdapterFolder), s
 }
 
 // from returns a job that continues from an adapter, with the adapter in its inputs as the
@@ -46,7 +47,7 @@ func addAdapter(t *testing.T, in *contract.Input, dir string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		stagetest.AddFile(t, in, contract.AdapterInputs, training.AdapterFolder+"/"+name, data)
+		stagetest.AddFile(t, in, contract.AdapterInputs, tuned.AdapterFolder+"/"+name, data)
 	}
 }
 
@@ -73,7 +74,7 @@ func TestTrainingContinuesFromAnAdapter(t *testing.T) {
 	if !said(log, "training.rank is 3: from the initial adapter") || !said(log, "continuing from the adapter of "+earlier) {
 		t.Error("no message about the adapter")
 	}
-	config, _, err := adapter.Load(filepath.Join(in.OutputDir, training.AdapterFolder))
+	config, _, err := adapter.Load(filepath.Join(in.OutputDir, tuned.AdapterFolder))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,11 +90,11 @@ func TestTrainingContinuesFromAnAdapter(t *testing.T) {
 	}
 
 	hand, _ := trained(t, byHand)
-	_, values, err := adapter.Load(filepath.Join(in.OutputDir, training.AdapterFolder))
+	_, values, err := adapter.Load(filepath.Join(in.OutputDir, tuned.AdapterFolder))
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, same, err := adapter.Load(filepath.Join(byHand.OutputDir, training.AdapterFolder))
+	_, same, err := adapter.Load(filepath.Join(byHand.OutputDir, tuned.AdapterFolder))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,7 +103,7 @@ func TestTrainingContinuesFromAnAdapter(t *testing.T) {
 			t.Fatalf("from a folder, %s has other values", values[i].Name)
 		}
 	}
-	if hand.Continued.From != training.AdapterFolder {
+	if hand.Continued.From != tuned.AdapterFolder {
 		t.Errorf("started by hand it continues from %q, want the folder's name", hand.Continued.From)
 	}
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/engine"
-	"github.com/tunemesh/tunemesh/trainer/lm/model"
 	"github.com/tunemesh/tunemesh/trainer/lm/preference"
 	"github.com/tunemesh/tunemesh/trainer/stage/progress"
 	"github.com/tunemesh/tunemesh/trainer/stage/training/history"
@@ -185,11 +184,7 @@ func (t *trainer) update(ctx context.Context, step engine.Step, micros [][]int) 
 		return u, result.tally, err
 	}
 	for _, micro := range micros {
-		batch := make([]model.Sequence, 0, len(micro))
-		for _, i := range micro {
-			batch = append(batch, sequence(t.train[i].Tokens, t.train[i].Loss))
-		}
-		step.Micro = append(step.Micro, batch)
+		step.Micro = append(step.Micro, sequences(t.train, micro))
 	}
 	u, err := t.engine.Step(step)
 	return u, preference.Tally{}, err
@@ -279,11 +274,7 @@ func (t *trainer) validationLoss(ctx context.Context, at func(seen int)) (float6
 		}
 		at(seen)
 		seen += len(indexes)
-		batch := make([]model.Sequence, 0, len(indexes))
-		for _, i := range indexes {
-			batch = append(batch, sequence(t.validation[i].Tokens, t.validation[i].Loss))
-		}
-		s, n, err := t.engine.Loss(batch)
+		s, n, err := t.engine.Loss(sequences(t.validation, indexes))
 		if err != nil {
 			return 0, nil, fmt.Errorf("training: evaluation at step %d: %w", t.state.Step, err)
 		}

@@ -145,6 +145,14 @@ func sequence(tokens []int32, loss [][2]int) model.Sequence {
 	return model.Sequence{Tokens: tokens, Weights: w}
 }
 
+// sequences returns the samples with these indexes as a batch.
+func sequences(list []sample.Sample, indexes []int) (batch []model.Sequence) {
+	for _, i := range indexes {
+		batch = append(batch, sequence(list[i].Tokens, list[i].Loss))
+	}
+	return batch
+}
+
 // weighted returns a sequence whose targets have another weight.
 func weighted(s model.Sequence, weight float64) model.Sequence {
 	w := make([]float32, len(s.Weights))

@@ -16,14 +16,14 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/stage/progress"
 )
 
-// referenceName is the file of a checkpoint with the reference of a preference training.
+// referenceName is the file of a checkpoint with the reference of preference training.
 const referenceName = "reference.json"
 
 // logProbs are the log-probabilities of the two answers of a sample (see answers).
 type logProbs [2]float64
 
 // reference holds what the model thought of all answers before the first step. Checkpoints keep it, so
-// that a continued training compares with the same numbers.
+// that a continued training run compares with the same numbers.
 type reference struct {
 	Train      []logProbs `json:"train"`
 	Validation []logProbs `json:"validation"`

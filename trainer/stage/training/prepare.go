@@ -66,17 +66,6 @@ func (t *trainer) close() {
 	}
 }
 
-func prepare(in contract.Input, c contract.Config) (*trainer, error) {
-	if c.Training.Method != "lora" && c.Training.Method != "full" {
-		return nil, &contract.Error{Class: contract.ClassConfig, Code: "UNKNOWN_METHOD", Field: "training.method", Message: fmt.Sprintf("unknown method %q", c.Training.Method), Hint: "choose one of lora, full"}
-	}
-	t := &trainer{config: c, store: Store{Dir: in.CheckpointDir}}
-	if in.CheckpointDir == "" {
-		t.store.Dir = filepath.Join(in.OutputDir, "..", "checkpoints")
-	}
-	return t, nil
-}
-
 // ready reads and checks all inputs before the engine is opened, which takes long.
 func (t *trainer) ready(in contract.Input) error {
 	for _, next := range []func(contract.Input) error{t.inspectModel, t.loadData, t.chooseObjective, t.loadInitAdapter, t.identify, t.chooseSettings, t.plan} {

@@ -13,7 +13,7 @@ import (
 )
 
 // limitsName is the file next to the checkpoints with the limits that earlier attempts found on this
-// machine. It is not part of a checkpoint, because another machine may have more memory.
+// node. It is not part of a checkpoint, because another node may have more memory.
 const limitsName = "limits.json"
 
 type limits struct {
@@ -30,12 +30,8 @@ func (t *trainer) remember(err error) {
 	if tokens < 1 {
 		return
 	}
-	data, err := json.Marshal(limits{PassTokens: int(tokens)})
-	if err == nil {
-		err = os.MkdirAll(t.store.Dir, 0o755)
-	}
-	if err == nil {
-		err = atomicfile.WriteFile(filepath.Join(t.store.Dir, limitsName), data, 0o644)
+	if err = os.MkdirAll(t.store.Dir, 0o755); err == nil {
+		err = atomicfile.WriteJSON(filepath.Join(t.store.Dir, limitsName), limits{PassTokens: int(tokens)})
 	}
 	if err != nil {
 		t.emit.Warn("LIMIT_NOT_SAVED", fmt.Sprintf("the next attempt may run out of memory again, because its limit cannot be saved: %v", err), nil)

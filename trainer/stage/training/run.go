@@ -1,9 +1,8 @@
 package training
 
 import (
+	"cmp"
 	"context"
-	"fmt"
-	"os"
 	"path/filepath"
 	"runtime/debug"
 	"time"
@@ -14,16 +13,11 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/lm/preference"
 	"github.com/tunemesh/tunemesh/trainer/stage/progress"
 	"github.com/tunemesh/tunemesh/trainer/stage/training/history"
+	"github.com/tunemesh/tunemesh/trainer/tuned"
 )
 
 // OutputKey is the key of Summary in this stage's output.
 const OutputKey = "training"
-
-// Names of the artifacts: the folder with the adapter or with the whole model.
-const (
-	AdapterFolder = "adapter"
-	FullFolder    = "full"
-)
 
 // Summary is the stage's output under OutputKey.
 type Summary struct {
@@ -86,12 +80,9 @@ func (s Stage) Run(ctx context.Context, in contract.Input, emit *contract.Emitte
 	if err != nil {
 		return contract.Result{}, err
 	}
-	t, err := prepare(in, c)
-	if err != nil {
-		return contract.Result{}, err
-	}
+	t := &trainer{config: c, emit: emit, memory: s.FreeMemory}
+	t.store.Dir = cmp.Or(in.CheckpointDir, filepath.Join(in.OutputDir, "..", "checkpoints"))
 	defer t.close()
-	t.emit, t.memory = emit, s.FreeMemory
 	defer func() { t.remember(err) }()
 	reading := progress.During(emit, "reading the training data")
 	err = t.ready(in)
@@ -117,9 +108,9 @@ func (s Stage) Run(ctx context.Context, in contract.Input, emit *contract.Emitte
 // finish writes the artifacts and returns the result.
 func (t *trainer) finish(in contract.Input) (contract.Result, error) {
 	artifacts := map[string]contract.Artifact{history.FileName: {Path: history.FileName}}
-	folder := AdapterFolder
+	folder := tuned.AdapterFolder
 	if t.config.Training.Method == "full" {
-		folder = FullFolder
+		folder = tuned.FullFolder
 	}
 	exported, err := t.loadBest()
 	if err != nil {
@@ -173,16 +164,4 @@ func (t *trainer) summary() Summary {
 		s.SamplesPerSec = float64(t.state.Samples-t.startSamples) / spent
 	}
 	return s
-}
-
-// copyFile copies a file of a model's folder.
-func copyFile(from, to string) error {
-	data, err := os.ReadFile(from)
-	if err != nil {
-		return fmt.Errorf("training: %w", err)
-	}
-	if err := os.WriteFile(to, data, 0o644); err != nil {
-		return fmt.Errorf("training: %w", err)
-	}
-	return nil
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/stage/stagetest"
 	"github.com/tunemesh/tunemesh/trainer/stage/training"
 	"github.com/tunemesh/tunemesh/trainer/stage/training/history"
+	"github.com/tunemesh/tunemesh/trainer/tuned"
 )
 
 // job returns the input for training a tiny random model on 40 samples. The last token of each
@@ -98,7 +99,7 @@ var methods = []string{`"method":"lora",`, `"method":"full",`}
 
 func weightsOf(t *testing.T, in contract.Input) []byte {
 	t.Helper()
-	for _, name := range []string{training.AdapterFolder + "/" + adapter.WeightsName, training.FullFolder + "/" + weights.SingleName} {
+	for _, name := range []string{tuned.AdapterFolder + "/" + adapter.WeightsName, tuned.FullFolder + "/" + weights.SingleName} {
 		if data, err := os.ReadFile(filepath.Join(in.OutputDir, name)); err == nil {
 			return data
 		}
@@ -225,7 +226,7 @@ func (c *countdown) Err() error {
 	return context.Canceled
 }
 
-// A training can be stopped within a step or an evaluation. It saves the last complete step, and
+// A training run can be stopped within a step or an evaluation. It saves the last complete step, and
 // the next attempt makes up for the evaluation.
 func TestATrainingStoppedAnywhereLosesNoStepAndNoEvaluation(t *testing.T) {
 	document := fmt.Sprintf(config, "")

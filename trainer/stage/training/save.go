@@ -12,6 +12,7 @@ import (
 	"github.com/tunemesh/tunemesh/api/contract"
 	"github.com/tunemesh/tunemesh/trainer/lm/weights"
 	"github.com/tunemesh/tunemesh/trainer/stage/progress"
+	"github.com/tunemesh/tunemesh/trainer/tuned"
 )
 
 const (
@@ -134,11 +135,7 @@ func (t *trainer) export(dir string) error {
 	if t.config.Training.Method != "full" {
 		return nil
 	}
-	return t.copyModelFiles(dir)
-}
-
-// copyModelFiles copies the files of the base model other than the weights.
-func (t *trainer) copyModelFiles(dir string) error {
+	// The rest of the folder comes from the base model.
 	entries, err := os.ReadDir(t.modelDir)
 	if err != nil {
 		return fmt.Errorf("training: %w", err)
@@ -147,8 +144,8 @@ func (t *trainer) copyModelFiles(dir string) error {
 		if filepath.Ext(e.Name()) != ".json" || e.Name() == weights.IndexName {
 			continue
 		}
-		if err := copyFile(filepath.Join(t.modelDir, e.Name()), filepath.Join(dir, e.Name())); err != nil {
-			return err
+		if err := tuned.CopyFile(t.modelDir, dir, e.Name()); err != nil {
+			return fmt.Errorf("training: %w", err)
 		}
 	}
 	return nil

@@ -15,7 +15,7 @@ import (
 	"github.com/tunemesh/tunemesh/trainer/plan"
 )
 
-// chooseSettings chooses the settings that the config leaves open, depending on the machine
+// chooseSettings chooses the settings that the config leaves open, depending on the node
 // and the data, and logs the reasons. A resumed training run keeps its settings. The error tells
 // if the training does not fit into memory.
 func (t *trainer) chooseSettings(in contract.Input) error {
@@ -66,7 +66,7 @@ func (t *trainer) announce(s plan.Setting, more map[string]any) {
 }
 
 // fit chooses settings that fit into the reserved memory. If there are none, it uses the free
-// memory of the machine.
+// memory of the node.
 func (t *trainer) fit(c contract.TrainingConfig, shape plan.Shape, data plan.Data, devices contract.Devices, native bool) (plan.Plan, error) {
 	m := plan.Machine{Cores: runtime.GOMAXPROCS(0), Kernels: kernel.Best().String(), BF16: kernel.Best() >= kernel.AVX512BF16, MemoryLabel: "free on this machine"}
 	if t.memory != nil {

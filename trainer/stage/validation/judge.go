@@ -206,11 +206,8 @@ func percent(n, of int64) string { return fmt.Sprintf("%.3g%%", 100*float64(n)/f
 
 func quoted(names []string) string {
 	var list []string
-	for _, n := range names[:min(len(names), 5)] {
+	for _, n := range names {
 		list = append(list, table.Quoted(n))
 	}
-	if len(names) > 5 {
-		return strings.Join(list, ", ") + fmt.Sprintf(" and %d more", len(names)-5)
-	}
-	return strings.Join(list, ", ")
+	return human.List(list, 5)
 }

@@ -30,11 +30,10 @@ type ImportOptions struct {
 
 // Imported describes an imported file.
 type Imported struct {
-	Name     string // general.name
-	License  string // general.license
-	Types    []Type // distinct formats of the matrices in the file
-	DType    string // dtype of the imported matrices
-	PreToken string // tokenizer.ggml.pre, or tokenizer.ggml.model for SentencePiece and Unigram
+	Name    string // general.name
+	License string // general.license
+	Types   []Type // distinct formats of the matrices in the file
+	DType   string // dtype of the imported matrices
 	// Notes lists changes and losses for the user.
 	Notes []string
 }
@@ -77,7 +76,6 @@ func importFile(ctx context.Context, f *File, dir string, opts ImportOptions) (I
 	if len(vocab.tokens) > config.VocabSize {
 		return got, advised(fmt.Errorf("%d tokens, but the embedding has %d rows", len(vocab.tokens), config.VocabSize))
 	}
-	got.PreToken = vocab.kind()
 	got.Notes = append(vocab.notes, vocab.ties()...)
 	jobs, err := config.imports(f)
 	if err != nil {

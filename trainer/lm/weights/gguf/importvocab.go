@@ -25,17 +25,6 @@ type vocabulary struct {
 	notes                   []string
 }
 
-// kind returns a short name of the tokenizer for the user.
-func (v vocabulary) kind() string {
-	switch {
-	case v.sentencePiece:
-		return "llama"
-	case v.unigram:
-		return modelUnigram
-	}
-	return v.pre
-}
-
 // preTokenizerOf returns the canonical name of a supported pre-tokenizer of llama.cpp.
 // Several names mean the same pre-tokenizer (llama-vocab.cpp, load).
 func preTokenizerOf(name string) (string, bool) {

@@ -33,7 +33,7 @@ const (
 	flatPart = 0.01 // fraction of the initial loss by which a loss must fall
 	fitted   = 0.05 // nats; an initial loss below this cannot fall much further
 	collapse = 0.25 // fraction of the median tokens per second
-	recovers = 0.4  // the same, for a training that is fast again
+	recovers = 0.4  // the same, for a training run that is fast again
 	bucket   = 2.0  // seconds per measurement of the speed, so that a short load on the machine raises no alarm
 )
 

@@ -109,7 +109,7 @@ func TestEachProblemRaisesItsAlarm(t *testing.T) {
 	}
 }
 
-// A training that was slow for a while reports when it is fast again, and the next collapse too.
+// A training run that was slow for a while reports when it is fast again, and the next collapse too.
 func TestATrainingReportsThatItIsFastAgain(t *testing.T) {
 	var w watch.Watch
 	var got []string
