@@ -104,7 +104,7 @@ func adviceOn(c *app.Call, job api.JobDetail) ([]api.AdviceFinding, error) {
 			return nil, err
 		}
 		diagnosed := out
-		for _, f := range a.Findings { // the curve of a training that diverged says the same as its error
+		for _, f := range a.Findings { // the curve of a training run that diverged says the same as its error
 			same := func(d api.AdviceFinding) bool {
 				return len(f.ConfigPatch) > 0 && string(d.ConfigPatch) == string(f.ConfigPatch) && slices.Equal(d.Evidence.Events, f.Evidence.Events)
 			}
