@@ -134,7 +134,6 @@ func WritePrivate(path string, v any) error {
 }
 
 // LoadLogins reads the context file. It is not an error if there is none.
-// LoadLogins reads the logins in the context file. Without a file there are none.
 func LoadLogins(path string) (Logins, error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -32,6 +33,10 @@ const asStage = "TUNEMESH_TEST_AS_STAGE"
 const peakFile = "TUNEMESH_TEST_PEAK_FILE"
 
 func TestMain(m *testing.M) {
+	if os.Getenv(peakFile) == "" {
+		// With a tiny heap, the stage's low GOGC would collect all the time. Untouched, this takes no memory.
+		defer runtime.KeepAlive(make([]byte, 256<<20))
+	}
 	if os.Getenv(asStage) != "" {
 		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 		code := contract.Run(ctx, training.Run, "TrainingAgent", os.Stdout)
