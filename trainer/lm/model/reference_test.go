@@ -74,9 +74,11 @@ func (r *reference) linear(path string, x []float64) []float64 {
 func matVec(w, x []float64) []float64 {
 	y := make([]float64, len(w)/len(x))
 	for o := range y {
+		row, sum := w[o*len(x):][:len(x)], 0.0
 		for i, v := range x {
-			y[o] += w[o*len(x)+i] * v
+			sum += row[i] * v
 		}
+		y[o] = sum
 	}
 	return y
 }
@@ -86,9 +88,9 @@ func (r *reference) norm(name string, x []float64) []float64 {
 	for _, v := range x {
 		ms += v * v / float64(len(x))
 	}
-	y := make([]float64, len(x))
+	y, gains := make([]float64, len(x)), r.w[name]
 	for i, v := range x {
-		gain := r.w[name][i]
+		gain := gains[i]
 		if r.gemma() {
 			gain++
 		}
