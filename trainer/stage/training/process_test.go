@@ -33,10 +33,6 @@ const asStage = "TUNEMESH_TEST_AS_STAGE"
 const peakFile = "TUNEMESH_TEST_PEAK_FILE"
 
 func TestMain(m *testing.M) {
-	if os.Getenv(peakFile) == "" {
-		// With a tiny heap, the stage's low GOGC would collect all the time. Untouched, this takes no memory.
-		defer runtime.KeepAlive(make([]byte, 256<<20))
-	}
 	if os.Getenv(asStage) != "" {
 		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 		code := contract.Run(ctx, training.Run, "TrainingAgent", os.Stdout)
@@ -47,7 +43,11 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(code)
 	}
-	os.Exit(m.Run())
+	// With a tiny heap, the stage's low GOGC would collect all the time. Untouched, the ballast takes no memory.
+	ballast := make([]byte, 256<<20)
+	code := m.Run()
+	runtime.KeepAlive(ballast)
+	os.Exit(code)
 }
 
 // process is a running stage.
