@@ -26,7 +26,6 @@ import (
 var clusters = map[string]func(f launcherFlags, log *slog.Logger) (remote.Backend, error){
 	"kubernetes": func(f launcherFlags, _ *slog.Logger) (remote.Backend, error) { return kubernetes.Open(f.kubernetes) },
 	"nomad": func(f launcherFlags, log *slog.Logger) (remote.Backend, error) {
-		f.nomad.Logger = log
 		return nomad.Open(f.nomad)
 	},
 }
