@@ -100,7 +100,7 @@ type ModelChoice struct {
 	Seconds     float64 `json:"seconds,omitempty" doc:"expected duration of the training run; absent if it is unknown"`
 	MemoryBytes int64   `json:"memory_bytes,omitempty"`
 	Note        string  `json:"note" doc:"what speaks for or against it"`
-	Better      bool    `json:"better,omitempty" doc:"it usually gives better results than the suggested model, and is trained in time too"`
+	Better      bool    `json:"better,omitempty" doc:"it usually gives better results than the suggested model, and also finishes training in time"`
 	Pull        string  `json:"pull,omitempty" doc:"command that adds the model to the mesh; absent if it is there" example:"tunemesh model pull hf:HuggingFaceTB/SmolLM2-135M-Instruct"`
 }
 

@@ -122,7 +122,7 @@ func TestTwoJobsAreCompared(t *testing.T) {
 	}
 }
 
-func TestCancellingWaitsForTheCheckpoint(t *testing.T) {
+func TestCancelingWaitsForTheCheckpoint(t *testing.T) {
 	cancelled := func() *fakeMesh {
 		m := demoMesh()
 		j := &m.jobs[0]

@@ -33,7 +33,7 @@ func demoStatus() api.Status {
 			Schedule: api.BackupSchedule{Every: "24h0m0s", Bucket: true, Folder: "/mnt/nas"},
 			Last:     &api.Backup{Name: "20261124T020000Z", TakenAt: ago(10 * time.Hour), Bytes: 1_400_000, Places: []string{api.BackupInBucket, api.BackupInFolder}},
 		},
-		Attention: []api.Attention{{Problem: "server s3 does not answer: connection refused", Do: "start it again; if it is gone for good: tunemesh cluster remove s3", Page: "docs/runbook.md#server-down"}},
+		Attention: []api.Attention{{Problem: "server s3 does not respond: connection refused", Do: "start it again; if it is gone for good: tunemesh cluster remove s3", Page: "docs/runbook.md#server-down"}},
 	}
 }
 
@@ -55,7 +55,7 @@ func TestTheStatusAsJSONIsThatOfTheAPI(t *testing.T) {
 	if want := demoStatus(); !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v, want %+v", got, want)
 	}
-	for _, field := range []string{`"leader": "s1"`, `"attention": [`, `"problem": "server s3 does not answer`, `"free_bytes": 412000000000`} {
+	for _, field := range []string{`"leader": "s1"`, `"attention": [`, `"problem": "server s3 does not respond`, `"free_bytes": 412000000000`} {
 		if !strings.Contains(r.out, field) {
 			t.Errorf("%s is missing in %s", field, r.out)
 		}

@@ -68,7 +68,7 @@ var lines = map[string][]string{
 	"status":            {"status"},
 	"error-usage":       {"job", "watch"},
 	"error-no-command":  {"job", "wach"},
-	"error-bad-flag":    {"job", "list", "--colour"},
+	"error-bad-flag":    {"job", "list", "--shiny"},
 	"error-bad-state":   {"job", "list", "--state", "done"},
 	"error-no-dataset":  {"job", "submit"},
 	"error-no-artifact": {"artifact", "get", jobID, "nothing"},
@@ -104,7 +104,7 @@ func TestOutputOfEveryVerb(t *testing.T) {
 	}
 }
 
-func TestColouredOutputHasTheSameText(t *testing.T) {
+func TestColoredOutputHasTheSameText(t *testing.T) {
 	t.Parallel()
 	for name, args := range lines {
 		if strings.HasPrefix(name, "job-watch") {
@@ -112,9 +112,9 @@ func TestColouredOutputHasTheSameText(t *testing.T) {
 		}
 		plain := cmdline{t: t, mesh: demoMesh(), screen: app.Screen{Terminal: true, Width: 100, Height: 40}}.run(args...)
 		narrow(t, name, plain.out, 100)
-		coloured := cmdline{t: t, mesh: demoMesh(), screen: app.Screen{Terminal: true, Width: 100, Height: 40, Style: format.Style{On: true}}}.run(args...)
-		if got := stripANSI(coloured.out); got != plain.out {
-			t.Errorf("%s: without its colours the output is\n%s\nwant\n%s", name, got, plain.out)
+		colored := cmdline{t: t, mesh: demoMesh(), screen: app.Screen{Terminal: true, Width: 100, Height: 40, Style: format.Style{On: true}}}.run(args...)
+		if got := stripANSI(colored.out); got != plain.out {
+			t.Errorf("%s: without its colors the output is\n%s\nwant\n%s", name, got, plain.out)
 		}
 	}
 }
@@ -138,7 +138,7 @@ func TestTablesFitNarrowTerminals(t *testing.T) {
 	}
 }
 
-// stripANSI removes colour sequences.
+// stripANSI removes color sequences.
 func stripANSI(s string) string {
 	for {
 		i := strings.Index(s, "\x1b[")

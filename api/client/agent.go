@@ -95,12 +95,12 @@ func (c *Client) ReportAttempt(ctx context.Context, fence uint64, r api.AttemptR
 	return c.do(ctx, call{method: http.MethodPost, path: attemptPath(fence, "report"), body: r}, nil)
 }
 
-// Challenge returns a challenge for a node to sign when it enrols.
+// Challenge returns a challenge for a node to sign when it enrolls.
 func (c *Client) Challenge(ctx context.Context, nodeID string) (api.Challenge, error) {
 	return get[api.Challenge](ctx, c, "/agent/v1/nodes/"+esc(nodeID)+"/challenge")
 }
 
-// Enrol enrols a machine as a node and returns its credential. Enrolling again replaces the
+// Enrol enrolls a machine as a node and returns its credential. Enrolling again replaces the
 // credential.
 func (c *Client) Enrol(ctx context.Context, nodeID string, r api.EnrolRequest) (api.EnrolReply, error) {
 	return post[api.EnrolReply](ctx, c, "/agent/v1/nodes/"+esc(nodeID)+"/enrol", r)

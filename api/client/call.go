@@ -69,7 +69,7 @@ func (c *Client) download(ctx context.Context, path string, query url.Values, w 
 	})
 }
 
-// retry calls try until it succeeds, or until another try would be useless or unsafe.
+// retry calls try until it succeeds, or until another attempt would be useless or unsafe.
 func (c *Client) retry(ctx context.Context, k call, try func() *tryError) error {
 	retries := c.retries
 	if k.noRetry {

@@ -54,7 +54,7 @@ func (c *Client) Changes(ctx context.Context, q ChangeQuery, fn func(api.Change)
 var acceptLines = map[string]string{"Accept": "application/x-ndjson"}
 
 // resume reads a stream over as many connections as it takes. next returns the request that continues it.
-// read reports whether anything new has arrived, and no failure if the stream has ended regularly. Unless
+// read reports whether anything new has arrived, and returns no error if the stream ended normally. Unless
 // forever is set, resume gives up like other calls.
 func (c *Client) resume(ctx context.Context, forever bool, next func() call, read func(io.Reader) (bool, *tryError)) error {
 	for failures := 1; ; failures++ {

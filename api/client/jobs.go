@@ -32,7 +32,7 @@ func (c *Client) Job(ctx context.Context, id string) (api.JobDetail, error) {
 	return get[api.JobDetail](ctx, c, "/api/v1/jobs/"+esc(id))
 }
 
-// CancelJob cancels a job. Cancelling a finished job is a conflict.
+// CancelJob cancels a job. Canceling a finished job is a conflict.
 func (c *Client) CancelJob(ctx context.Context, id, reason string) (api.JobDetail, error) {
 	return post[api.JobDetail](ctx, c, "/api/v1/jobs/"+esc(id)+"/cancel", struct {
 		Reason string `json:"reason,omitempty"`

@@ -16,7 +16,7 @@ import (
 	"github.com/tunemesh/tunemesh/test/freeport"
 )
 
-// page answers like a proxy.
+// page responds like a proxy.
 func page(status int, kind, text string) func(http.ResponseWriter, *http.Request) {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", kind)

@@ -22,7 +22,7 @@ func TestWaitingForANewTokenEndsWithTheContext(t *testing.T) {
 		Renew: func(context.Context) (string, error) {
 			close(renewing)
 			<-finish
-			return "", errors.New("nobody answers")
+			return "", errors.New("nobody responds")
 		}})
 	first := make(chan error, 1)
 	go func() { _, err := c.Jobs(context.Background()); first <- err }()

@@ -50,7 +50,7 @@ func (c *Client) ChangeProfile(ctx context.Context, change api.ProfileChange) (a
 	return patch[api.User](ctx, c, "/api/v1/profile", change)
 }
 
-// idempotent returns the header that makes a request safe to repeat. An empty key stands for a new one.
+// idempotent returns the header that makes a request safe to repeat. If key is empty, it generates one.
 func idempotent(key string) map[string]string {
 	return map[string]string{"Idempotency-Key": cmp.Or(key, rand.Text())}
 }

@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-// This file has the helpers that make an endpoint a method of one line.
+// This file has the helpers with which the method for an endpoint takes one line.
 
 // fetch sends a request and returns the decoded response.
 func fetch[T any](ctx context.Context, c *Client, k call) (out T, err error) {
@@ -73,7 +73,7 @@ func pages[P any](ctx context.Context, c *Client, k call, add func(P) (next stri
 	}
 }
 
-// params makes a query of pairs of names and values. It leaves out empty values and false.
+// params builds a query from name-value pairs. It leaves out empty values and false.
 func params(pairs ...any) url.Values {
 	query := url.Values{}
 	for pair := range slices.Chunk(pairs, 2) {

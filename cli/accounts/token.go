@@ -203,13 +203,13 @@ func tokenRevoke(a *app.App) *cobra.Command {
 	}
 }
 
-// noToken adds a hint to the error about an unknown token: people often write its name.
+// noToken adds a hint to the error about an unknown token: people often give its name instead of its id.
 func noToken(c *app.Call, err error) error {
 	f := app.Explain(err)
-	f.Cause, f.Hint = err, "write the ID of the token; `tunemesh token list` shows it"
+	f.Cause, f.Hint = err, "use the token's ID; `tunemesh token list` shows it"
 	list, _ := c.Mesh.Tokens(c.Ctx)
 	if i := slices.IndexFunc(list, func(t api.Token) bool { return t.Name == c.Args[0] }); i >= 0 {
-		f.Hint = "that is the name of a token; write its ID: tunemesh token revoke " + list[i].ID
+		f.Hint = "that is the token's name; use its ID: tunemesh token revoke " + list[i].ID
 	}
 	return f
 }

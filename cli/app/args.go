@@ -55,7 +55,7 @@ func Given[T any](c *Call, flag string, value T) *T {
 	return nil
 }
 
-// Override replaces a value by that of a flag if the user gave it, and reports whether they did.
+// Override replaces a value with the flag's if the user set the flag, and reports whether they did.
 func Override[T any](c *Call, flag string, old *T, value T) bool {
 	given := c.Cmd.Flags().Changed(flag)
 	if given {

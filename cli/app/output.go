@@ -57,7 +57,7 @@ func (c *Call) Printf(text string, args ...any) { fmt.Fprintf(c.Out, text, args.
 // Println is like Printf, for a line.
 func (c *Call) Println(args ...any) { fmt.Fprintln(c.Out, args...) }
 
-// Paragraph prints a text after a head, cleaned and wrapped to the screen.
+// Paragraph prints a text after a prefix, cleaned and wrapped to the screen.
 func (c *Call) Paragraph(head, text string) {
 	c.Println(format.Indent(head, format.Clean(text), c.Screen.Width))
 }

@@ -19,7 +19,7 @@ type Progress struct {
 	drawn time.Time
 }
 
-// Progress begins a bar for total bytes, or -1 if their number is unknown.
+// Progress starts a progress bar. total is in bytes, or -1 if it is unknown.
 func (c *Call) Progress(name string, total int64) *Progress {
 	return &Progress{Line: view.Transfer{Name: name, Total: total}, c: c, scr: c.ScreenOf(c.Err), start: c.Now()}
 }

@@ -24,7 +24,7 @@ type Kind struct {
 	wholeNames bool // the start of a name is not enough
 }
 
-// Named is a thing in the mesh. Note helps to tell it from others of that name, and the shell shows Label
+// Named is a thing in the mesh. Note distinguishes it from others with the same name, and the shell shows Label
 // beside the id. A thing without an ID is left out.
 type Named struct{ ID, Name, Note, Label string }
 
@@ -151,7 +151,7 @@ func ambiguous(k Kind, word string, found []Named) error {
 	return f
 }
 
-// Resolve replaces the first arguments, which name things of these kinds, by their ids.
+// Resolve replaces the first arguments, which are names of the given kinds, with ids.
 func (c *Call) Resolve(kinds ...Kind) (err error) {
 	for i := range min(len(c.Args), len(kinds)) {
 		if c.Args[i], err = c.Find(kinds[i], c.Args[i]); err != nil {

@@ -114,7 +114,7 @@ func datasetShow(a *app.App) *cobra.Command {
 	}
 }
 
-// Open opens data to upload. If they will be checked first, it saves a stream.
+// Open opens data to upload. If the data will be checked first, a stream is saved to a file.
 func Open(c *app.Call, path, name string) (*disk.Source, error) {
 	if c.Preview == nil {
 		return disk.Open(c, path, name)

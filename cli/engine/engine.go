@@ -274,7 +274,7 @@ func engineArg(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// timed prints each line of progress with the seconds since now.
+// timed prints each line of progress with the elapsed seconds.
 func timed(w io.Writer) func(line string) {
 	started := time.Now()
 	return func(line string) { fmt.Fprintf(w, "%5.0f s  %s\n", time.Since(started).Seconds(), line) }

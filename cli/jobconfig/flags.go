@@ -33,7 +33,7 @@ type Flags struct {
 	Base         *api.Job // job to repeat, with the settings above changed; nil for a new one
 }
 
-// Define adds the flags with these names to a command, or without names all that submit and rerun share.
+// Define adds the named flags to a command. Without names, it adds all flags that submit and rerun share.
 func (s *Flags) Define(a *app.App, c *cobra.Command, names ...string) {
 	f := pflag.NewFlagSet("", pflag.ContinueOnError)
 	f.StringVar(&s.Job.DatasetID, "dataset", "", "a `file` to upload, - for standard input, or a dataset in the mesh")

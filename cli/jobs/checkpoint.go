@@ -16,7 +16,7 @@ func CheckpointCommand(a *app.App) *cobra.Command {
 	group := &cobra.Command{
 		Use: "checkpoint", Aliases: []string{"checkpoints"},
 		Short: "List and delete the checkpoints of a job",
-		Long:  "A checkpoint is a saved state of a training run. A failed or cancelled job continues from its newest\none. Once a job has succeeded, its checkpoints are not needed any more.",
+		Long:  "A checkpoint is a saved state of a training run. A failed or cancelled job continues from its newest\none. Once a job has succeeded, its checkpoints are no longer needed.",
 		Example: `  tunemesh checkpoint list job_01JDCK3V5W8M2N4P6Q7R8S9T0V
   tunemesh checkpoint delete job_01JDCK3V5W8M2N4P6Q7R8S9T0V`,
 	}

@@ -110,7 +110,7 @@ func submit(c *app.Call, s jobconfig.Flags) error {
 	return started(c, job, s.Watch, "")
 }
 
-// started ends a command that has started a job. more follows its state.
+// started ends a command that has started a job. more is printed after the job's state.
 func started(c *app.Call, job api.JobDetail, watch bool, more string) error {
 	if watch {
 		return watchJob(c, job.ID)

@@ -20,7 +20,7 @@ func logFlags(cmd *cobra.Command, level string) {
 	settings.OneOf(f, "log-format", "text", "json")
 }
 
-// startLogging makes the default logger, which libraries use too, write to standard error as logFlags say.
+// startLogging sets up the default logger from logFlags. It writes to standard error, and libraries use it too.
 func startLogging(cmd *cobra.Command) error {
 	var level slog.Level
 	if text := cmd.Flag("log-level").Value.String(); level.UnmarshalText([]byte(text)) != nil {

@@ -99,7 +99,7 @@ func (r reader) section(s Service, n *yaml.Node, top bool) (map[string]entry, er
 			continue
 		}
 		if first, twice := out[k.Value]; twice {
-			mistakes = append(mistakes, Mistake{place, fmt.Errorf("%s is already set in line %d", k.Value, first.line)})
+			mistakes = append(mistakes, Mistake{place, fmt.Errorf("%s is already set on line %d", k.Value, first.line)})
 			continue
 		}
 		if v.Kind == yaml.AliasNode {

@@ -23,7 +23,7 @@ func SecretFile(flags *pflag.FlagSet, path *string, name, usage string) {
 	_ = flags.SetAnnotation(name+"-file", secretMark, []string{Variable(name)}) // the flag exists
 }
 
-// Secret returns the secret in the file at path, or in a variable of the environment if path is empty.
+// Secret returns the secret in the file at path, or in an environment variable if path is empty.
 func Secret(path, variable string) (string, error) {
 	if path == "" {
 		return os.Getenv(variable), nil

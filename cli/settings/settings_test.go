@@ -134,7 +134,7 @@ func TestMistakesInTheFileAreErrorsWithTheirLine(t *testing.T) {
 		"control_plane:\n  data_dir: /a":             "did you mean controlplane?",
 		"\nlabel: {a: b}":                            "controlplane.yaml:2: label is a setting of nodeagent",
 		"nodeagent:\n  lable: {a: b}":                `controlplane.yaml:2: nodeagent has no setting "lable"; did you mean label?`,
-		"data_dir: /a\nbootstrap: true\ndata_dir: b": "controlplane.yaml:3: data_dir is already set in line 1",
+		"data_dir: /a\nbootstrap: true\ndata_dir: b": "controlplane.yaml:3: data_dir is already set on line 1",
 		"events_keep_for: 3 days":                    "controlplane.yaml:1: events_keep_for: want a time such as 90s or 24h",
 		"bootstrap: maybe":                           "want true or false",
 		"data_dir:":                                  "there is no value",

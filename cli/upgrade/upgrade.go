@@ -1,5 +1,5 @@
-// Package upgrade has the command that replaces this program by a newer release. It drains the node, if this machine is
-// one, and leaves the files and the services to internal/release.
+// Package upgrade has the command that replaces this program with a newer release. It drains the node, if this
+// machine is one, and leaves the files and the services to internal/release.
 package upgrade
 
 import (

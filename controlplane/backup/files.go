@@ -200,7 +200,7 @@ func (k *Keeper) Open(ctx context.Context, name string, unverified bool) (io.Rea
 		return nil, unusable("backup %s cannot be trusted: %v", name, errors.Join(faults...)).
 			WithHint("choose another one from `tunemesh backup list`; if the cluster secret was lost, add --unverified")
 	case len(unreadable) > 0:
-		return nil, problem.NotFound("there is no backup %q in the destinations that can be read, but one cannot: %v", name, errors.Join(unreadable...))
+		return nil, problem.NotFound("there is no backup %q in the destinations that could be read, and one could not be read: %v", name, errors.Join(unreadable...))
 	}
 	return nil, problem.New(http.StatusNotFound, api.ProblemNotFound, "there is no backup %q", name).
 		WithHint("list them with `tunemesh backup list`")

@@ -81,7 +81,7 @@ func (r Run) fit(train, eval curve, outcome string) api.AdviceFinding {
 		return f
 	}
 	if left > unfinished {
-		return api.AdviceFinding{Rule: "learning", Confidence: 0.85, Evidence: at(c.points[0], last), Message: fmt.Sprintf("the training run goes well: the loss has fallen from %.3f to %.3f and is still falling", c.first(), c.end)}
+		return api.AdviceFinding{Rule: "learning", Confidence: 0.85, Evidence: at(c.points[0], last), Message: fmt.Sprintf("the training run is going well: the loss has fallen from %.3f to %.3f and is still falling", c.first(), c.end)}
 	}
 	f := api.AdviceFinding{Rule: "converged", Confidence: round2(min(0.9-left, 0.95)), Evidence: at(c.points[0], last),
 		Message: fmt.Sprintf("the training run %s: the loss fell from %.3f to %.3f and has become flat", outcome, c.first(), c.end)}
