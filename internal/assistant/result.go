@@ -10,7 +10,7 @@ func (r Run) disappointing() string {
 	return map[contract.Outcome]string{
 		contract.OutcomeCollapsed: "the tuned model has collapsed: it gives the same answer to everything, or repeats itself",
 		contract.OutcomeWorse:     "the tuned model is worse than without training",
-		contract.OutcomeNotBetter: "the training run has not made the model better",
+		contract.OutcomeNotBetter: "the training run has not improved the model",
 	}[r.Result.Outcome]
 }
 

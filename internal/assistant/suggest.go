@@ -172,7 +172,7 @@ func Choose(d Data, list []Candidate, limit float64, chosen string) []Candidate 
 		case i == 0 && c.Model == chosen:
 			c.Note = "the model that you have chosen"
 		case i == 0 && fits(*c):
-			c.Note = "the largest model of the mesh that is useful for the task and trained in time"
+			c.Note = "the largest model in the mesh that suits the task and can be trained in time"
 			if len(list) == 1 || !list[1].InMesh {
 				c.Note = "the only base model of the mesh"
 			}
