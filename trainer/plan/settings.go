@@ -14,7 +14,7 @@ import (
 type Machine struct {
 	// Memory in bytes. 0 means unknown: then every training run fits.
 	Memory int64
-	// MemoryLabel completes "14 GiB ..." in messages: "free on this machine", "on
+	// MemoryLabel completes "14 GiB ..." in messages: "free on this node", "on
 	// node n1".
 	MemoryLabel string
 	// Reserved means that Memory is reserved for this training run, which may use all of it.

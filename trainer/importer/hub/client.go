@@ -138,7 +138,7 @@ func (c *Client) list(ctx context.Context, s Source) (snapshot, error) {
 		return true, nil
 	})
 	if err == nil && (!commit.MatchString(out.Commit) || len(out.Files) == 0) {
-		err = &Error{Message: fmt.Sprintf("the answer of %s for %s has no commit or no files, so this is not a Hugging Face hub", c.c.Endpoint, s), Hint: "check HF_ENDPOINT"}
+		err = &Error{Message: fmt.Sprintf("the response of %s for %s has no commit or no files, so this is not a Hugging Face hub", c.c.Endpoint, s), Hint: "check HF_ENDPOINT"}
 	}
 	return out, err
 }

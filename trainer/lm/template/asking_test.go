@@ -33,7 +33,7 @@ func TestAQuestionGetsWhatTheTrainingAdded(t *testing.T) {
 	}{
 		{"classification", instruction, "my box", classify},
 		{"summarization", "Summarize the text.", "my box", template.Summarization("my box", "")},
-		{"extraction", "Extract the information from the text. Answer with JSON and nothing else.", "my box", template.Extraction("my box", nil, "")},
+		{"extraction", "Extract the information from the text. Answer with JSON and nothing else.", "my box", template.Extraction("my box", "")},
 		{"qa", "Answer the question.", "Where?", template.QA("", "Where?", "")},
 		{"qa", "Answer the question.", "Context: a box\n\nQuestion: Where?", template.QA("a box", "Where?", "")},
 		{"qa", "In one word!", "Context: a box\n\nQuestion: Where?", []template.Message{{Role: "user", Content: "In one word!\n\nContext: a box\n\nQuestion: Where?"}}},

@@ -31,24 +31,18 @@ const Auto = "auto"
 // Open returns a template for the model in the Hugging Face folder dir. name is a built-in
 // template, OwnName for the model's own, or Auto (see ForModel).
 func Open(dir, name string) (*Template, error) {
-	switch name {
-	case Auto, "":
-		return ForModel(dir)
-	case OwnName:
-		jinja, c, err := read(dir)
-		if err != nil {
-			return nil, err
-		}
-		if jinja == "" {
-			return nil, errors.New("the model has no chat template of its own")
-		}
-		return c.own(original(jinja))
-	}
-	_, c, err := read(dir)
-	if err != nil {
+	jinja, c, err := read(dir)
+	switch {
+	case err != nil:
 		return nil, err
+	case name == Auto || name == "":
+		return c.open(original(jinja))
+	case name != OwnName:
+		return ByName(name, tokenContent(c.EOS))
+	case jinja == "":
+		return nil, errors.New("the model has no chat template of its own")
 	}
-	return ByName(name, tokenContent(c.EOS))
+	return c.own(original(jinja))
 }
 
 // ForModel returns the template for the model in the Hugging Face folder dir. If the model has
@@ -57,13 +51,7 @@ func Open(dir, name string) (*Template, error) {
 //
 // ForModel returns an error if it cannot render the model's template, or if prompts in
 // training would differ from those in use (PrefixError).
-func ForModel(dir string) (*Template, error) {
-	jinja, c, err := read(dir)
-	if err != nil {
-		return nil, err
-	}
-	return c.open(original(jinja))
-}
+func ForModel(dir string) (*Template, error) { return Open(dir, Auto) }
 
 // ForUse returns the template with which a tuned model is asked: the chat_template.jinja in the
 // folder tuned, which the training writes, or that of the base model in dir. Unlike ForModel, it

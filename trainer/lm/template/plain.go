@@ -1,6 +1,7 @@
 package template
 
 import (
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -38,11 +39,7 @@ func Plain(text string, control []string) (marked string, found bool) {
 
 // Split divides the segments at the marks that Plain made.
 func Split(segments []Segment) []Segment {
-	marked := false
-	for _, s := range segments {
-		marked = marked || strings.Contains(s.Text, Seam)
-	}
-	if !marked {
+	if !slices.ContainsFunc(segments, func(s Segment) bool { return strings.Contains(s.Text, Seam) }) {
 		return segments
 	}
 	var out []Segment

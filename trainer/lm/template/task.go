@@ -8,19 +8,8 @@ import (
 
 // Encoder is the part of a tokenizer that Tokens needs. *tokenizer.Tokenizer implements it.
 type Encoder interface {
-	Encode(text string, addSpecial bool) []int32
-	Prefix() []int32
-}
-
-// continuer is an Encoder that can encode a text as the continuation of another.
-type continuer interface {
-	EncodeNext(before, text string) []int32
-}
-
-// appender is an Encoder that can append to the caller's slice.
-type appender interface {
-	AppendEncode(ids []int32, text string, addSpecial bool) []int32
 	AppendNext(ids []int32, before, text string) []int32
+	Prefix() []int32
 }
 
 // Tokens encodes the segments separately, because a server also encodes a prompt without the
@@ -32,11 +21,11 @@ func Tokens(enc Encoder, segments []Segment) (ids []int32, loss []bool) {
 
 // AppendTokens is like Tokens, but appends to ids and loss, which must have equal lengths.
 func AppendTokens(ids []int32, loss []bool, enc Encoder, segments []Segment) ([]int32, []bool) {
-	begin, prefix := len(ids), enc.Prefix()
+	begin, prefix, before := len(ids), enc.Prefix(), ""
 	ids = append(ids, prefix...)
 	for i, s := range segments {
 		from := len(ids)
-		ids = appendSegment(ids, enc, segments, i)
+		ids, before = enc.AppendNext(ids, before, s.Text), s.Text
 		if first := ids[from:]; i == 0 && len(first) >= len(prefix) && slices.Equal(first[:len(prefix)], prefix) {
 			ids, from = slices.Delete(ids, begin, from), begin // the text starts with the prefix
 		}
@@ -52,21 +41,6 @@ func marked(loss []bool, to int, is bool) []bool {
 		loss = append(loss, is)
 	}
 	return loss
-}
-
-// appendSegment appends the ids of segment i.
-func appendSegment(ids []int32, enc Encoder, segments []Segment, i int) []int32 {
-	text := segments[i].Text
-	if a, ok := enc.(appender); ok {
-		if i == 0 {
-			return a.AppendEncode(ids, text, false)
-		}
-		return a.AppendNext(ids, segments[i-1].Text, text)
-	}
-	if next, continues := enc.(continuer); i > 0 && continues {
-		return append(ids, next.EncodeNext(segments[i-1].Text, text)...)
-	}
-	return append(ids, enc.Encode(text, false)...)
 }
 
 // Completion returns the segments of a sample without a chat: the prompt, and the completion
@@ -95,13 +69,9 @@ func QA(context, question, answer string) []Message {
 	return task("Answer the question from the context.", "Context: "+context+"\n\nQuestion: "+question, answer)
 }
 
-// Extraction returns a conversation that asks for the named fields of text as JSON.
-func Extraction(text string, fields []string, answer string) []Message {
-	instruction := "Extract the information from the text. Answer with JSON and nothing else."
-	if len(fields) > 0 {
-		instruction = fmt.Sprintf("Extract these fields from the text: %s. Answer with JSON and nothing else.", strings.Join(fields, ", "))
-	}
-	return task(instruction, "Text: "+text, answer)
+// Extraction returns a conversation that asks for the information in text as JSON.
+func Extraction(text, answer string) []Message {
+	return task("Extract the information from the text. Answer with JSON and nothing else.", "Text: "+text, answer)
 }
 
 // task puts the instruction into the user's message. Small models follow it better there than

@@ -217,8 +217,7 @@ func TestForModel(t *testing.T) {
 type letters struct{}
 
 func (letters) Prefix() []int32 { return []int32{1} }
-func (letters) Encode(text string, _ bool) []int32 {
-	var ids []int32
+func (letters) AppendNext(ids []int32, _, text string) []int32 {
 	for i := range len(text) {
 		ids = append(ids, int32(text[i]))
 	}
@@ -263,7 +262,7 @@ func TestTasks(t *testing.T) {
 		{"summarization", template.Summarization("long", "short"), []string{"long"}},
 		{"qa", template.QA("ctx", "why?", "because"), []string{"ctx", "why?"}},
 		{"qa without context", template.QA("", "why?", "because"), []string{"why?"}},
-		{"extraction", template.Extraction("Bob, 7", []string{"name", "age"}, `{"name":"Bob"}`), []string{"name, age", "Bob, 7"}},
+		{"extraction", template.Extraction("Bob, 7", `{"name":"Bob"}`), []string{"JSON", "Bob, 7"}},
 	} {
 		if len(c.messages) != 2 || c.messages[0].Role != "user" || c.messages[1].Role != "assistant" {
 			t.Errorf("%s: %v", c.label, c.messages)

@@ -9,8 +9,8 @@ import (
 // The regular expressions with which Llama 3 and Qwen 2 and 3 split text into words, as in
 // their tokenizer.json.
 const (
-	llama3Pattern = `(?i:'s|'t|'re|'ve|'m|'ll|'d)|[^\r\n\p{L}\p{N}]?\p{L}+|\p{N}{1,3}| ?[^\s\p{L}\p{N}]+[\r\n]*|\s*[\r\n]+|\s+(?!\S)|\s+`
-	qwen2Pattern  = `(?i:'s|'t|'re|'ve|'m|'ll|'d)|[^\r\n\p{L}\p{N}]?\p{L}+|\p{N}| ?[^\s\p{L}\p{N}]+[\r\n]*|\s*[\r\n]+|\s+(?!\S)|\s+`
+	Llama3Pattern = `(?i:'s|'t|'re|'ve|'m|'ll|'d)|[^\r\n\p{L}\p{N}]?\p{L}+|\p{N}{1,3}| ?[^\s\p{L}\p{N}]+[\r\n]*|\s*[\r\n]+|\s+(?!\S)|\s+`
+	Qwen2Pattern  = `(?i:'s|'t|'re|'ve|'m|'ll|'d)|[^\r\n\p{L}\p{N}]?\p{L}+|\p{N}| ?[^\s\p{L}\p{N}]+[\r\n]*|\s*[\r\n]+|\s+(?!\S)|\s+`
 )
 
 // cutter returns the length of the word at the beginning of s, which must not be empty. In
@@ -21,8 +21,8 @@ type cutter func(s string) int
 // regular expressions takes about fifty times as long.
 var cutters = map[string]cutter{
 	gpt2Pattern:   gpt2Word,
-	llama3Pattern: func(s string) int { return llamaWord(s, 3) },
-	qwen2Pattern:  func(s string) int { return llamaWord(s, 1) },
+	Llama3Pattern: func(s string) int { return llamaWord(s, 3) },
+	Qwen2Pattern:  func(s string) int { return llamaWord(s, 1) },
 }
 
 // find implements matchFinder.
@@ -36,8 +36,8 @@ func (c cutter) find(s string) [][2]int {
 	return out
 }
 
-// llamaWord returns the length of the match at the beginning of s, for llama3Pattern with
-// digits = 3 and for qwen2Pattern with digits = 1.
+// llamaWord returns the length of the match at the beginning of s, for Llama3Pattern with
+// digits = 3 and for Qwen2Pattern with digits = 1.
 func llamaWord(s string, digits int) int {
 	if s[0] == '\'' {
 		if n := contraction(s); n > 0 {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/tunemesh/tunemesh/trainer/lm/jsonfault"
@@ -56,8 +57,8 @@ type fileConfig struct {
 
 type modelConfig struct {
 	UnkToken                *string           `json:"unk_token"`
-	ContinuingSubwordPrefix *string           `json:"continuing_subword_prefix"`
-	EndOfWordSuffix         *string           `json:"end_of_word_suffix"`
+	ContinuingSubwordPrefix string            `json:"continuing_subword_prefix"`
+	EndOfWordSuffix         string            `json:"end_of_word_suffix"`
 	FuseUnk                 bool              `json:"fuse_unk"`
 	ByteFallback            bool              `json:"byte_fallback"`
 	IgnoreMerges            bool              `json:"ignore_merges"`
@@ -164,11 +165,11 @@ func parseModel(raw json.RawMessage) (*bpe, *unigram, error) {
 			return nil, nil, fmt.Errorf("model: merge %d: %w", i, err)
 		}
 	}
-	m, err := newBPE(c.Vocab, merges, orEmpty(c.ContinuingSubwordPrefix))
+	m, err := newBPE(c.Vocab, merges, c.ContinuingSubwordPrefix)
 	if err != nil {
 		return nil, nil, fmt.Errorf("model: %w", err)
 	}
-	m.suffix = orEmpty(c.EndOfWordSuffix)
+	m.suffix = c.EndOfWordSuffix
 	m.fuseUnk, m.byteFallback, m.ignoreMerges = c.FuseUnk, c.ByteFallback, c.IgnoreMerges
 	if c.UnkToken != nil {
 		if m.unk, m.hasUnk = c.Vocab[*c.UnkToken]; !m.hasUnk {
@@ -209,15 +210,7 @@ func usesByteLevel(raw json.RawMessage) bool {
 	if isNull(raw) || json.Unmarshal(raw, &c) != nil {
 		return false
 	}
-	if c.Type == "ByteLevel" {
-		return true
-	}
-	for _, sub := range append(c.Pretokenizers, c.Normalizers...) {
-		if usesByteLevel(sub) {
-			return true
-		}
-	}
-	return false
+	return c.Type == "ByteLevel" || slices.ContainsFunc(append(c.Pretokenizers, c.Normalizers...), usesByteLevel)
 }
 
 // readPart decodes a part of the file.
@@ -239,13 +232,6 @@ func isTrue(b *bool, byDefault bool) bool {
 		return byDefault
 	}
 	return *b
-}
-
-func orEmpty(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
 }
 
 func unsupported(kind, name string) error {

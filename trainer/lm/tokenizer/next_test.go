@@ -32,14 +32,14 @@ func converted(t *testing.T, kind string) (m *sentencepiece.Model, file []byte, 
 	return m, file, tok
 }
 
-// EncodeNext adds no space before the text, even if the whole text would have a token across
+// AppendNext adds no space before the text, even if the whole text would have a token across
 // the boundary, or if the normalization removes control characters.
 func TestTheNextTextBeginsWithoutASpace(t *testing.T) {
 	for _, kind := range []string{"bpe", "bpe-nfkc", "unigram-nfkc", "bpe-nfkc-cf"} {
 		m, _, tok := converted(t, kind)
 		crossed := false
 		for _, c := range [][2]string{{"the answer is th", "e mesh"}, {"a job on a no", "de"}, {"the n", "ode"}, {"the mesh ", "and"}, {"the mesh", " and"}} {
-			ids := tok.EncodeNext(c[0], c[1])
+			ids := tok.AppendNext(nil, c[0], c[1])
 			first, _ := tok.Token(ids[0])
 			if c[1][0] != ' ' && c[0][len(c[0])-1] != ' ' && (first == "▁" || first[0] != c[1][0]) {
 				t.Errorf("%s: %q after %q begins with %q", kind, c[1], c[0], first)

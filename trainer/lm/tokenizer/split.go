@@ -158,40 +158,14 @@ func splitBy(s string, p matchFinder, b behavior, invert bool) [][2]int {
 		parts = append(parts, section{at, len(s), invert})
 	}
 	out := make([][2]int, 0, len(parts))
-	switch b {
-	case removed:
-		for _, p := range parts {
-			if !p.match {
-				out = append(out, [2]int{p.begin, p.end})
-			}
-		}
-	case isolated:
-		for _, p := range parts {
+	for i, p := range parts {
+		changes := i > 0 && p.match != parts[i-1].match
+		switch {
+		case b == removed && p.match:
+		case b == contiguous && i > 0 && !changes, b == mergedWithPrevious && changes && p.match, b == mergedWithNext && changes && !p.match:
+			out[len(out)-1][1] = p.end
+		default:
 			out = append(out, [2]int{p.begin, p.end})
-		}
-	case contiguous:
-		for i, p := range parts {
-			if i > 0 && p.match == parts[i-1].match {
-				out[len(out)-1][1] = p.end
-			} else {
-				out = append(out, [2]int{p.begin, p.end})
-			}
-		}
-	case mergedWithPrevious:
-		for i, p := range parts {
-			if p.match && i > 0 && !parts[i-1].match {
-				out[len(out)-1][1] = p.end
-			} else {
-				out = append(out, [2]int{p.begin, p.end})
-			}
-		}
-	case mergedWithNext:
-		for i, p := range parts {
-			if i > 0 && !p.match && parts[i-1].match {
-				out[len(out)-1][1] = p.end
-			} else {
-				out = append(out, [2]int{p.begin, p.end})
-			}
 		}
 	}
 	return out

@@ -45,15 +45,8 @@ func (t *Tokenizer) Encode(text string, addSpecial bool) []int32 {
 	return t.AppendEncode(make([]int32, 0, len(text)/3+len(t.prefix)+len(t.suffix)), text, addSpecial)
 }
 
-// EncodeNext returns the ids of text as the continuation of before. SentencePiece
-// tokenizers put a space before each text. EncodeNext omits it, unless it would also be
-// there in the whole text, for example after a special token. For byte-level tokenizers
-// it is the same as Encode.
-func (t *Tokenizer) EncodeNext(before, text string) []int32 {
-	return t.AppendNext(make([]int32, 0, len(text)/3+1), before, text)
-}
-
-// AppendNext is like EncodeNext, but appends to ids.
+// AppendNext appends the ids of text as the continuation of before. SentencePiece tokenizers put a space before each
+// text. AppendNext omits it, unless it would also be there in the whole text, for example after a special token.
 func (t *Tokenizer) AppendNext(ids []int32, before, text string) []int32 {
 	if t.byteLevel || before == "" || text == "" {
 		return t.AppendEncode(ids, text, false)

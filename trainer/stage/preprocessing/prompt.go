@@ -130,7 +130,7 @@ func (p *prompter) messages(r *records.Record, target string) []template.Message
 	case "qa":
 		return template.QA(r.Context, r.Input, target)
 	case "extraction":
-		return template.Extraction(r.Input, nil, target)
+		return template.Extraction(r.Input, target)
 	}
 	return template.Classification(r.Input, p.labels, target)
 }

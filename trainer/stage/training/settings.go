@@ -68,7 +68,7 @@ func (t *trainer) announce(s plan.Setting, more map[string]any) {
 // fit chooses settings that fit into the reserved memory. If there are none, it uses the free
 // memory of the node.
 func (t *trainer) fit(c contract.TrainingConfig, shape plan.Shape, data plan.Data, devices contract.Devices, native bool) (plan.Plan, error) {
-	m := plan.Machine{Cores: runtime.GOMAXPROCS(0), Kernels: kernel.Best().String(), BF16: kernel.Best() >= kernel.AVX512BF16, MemoryLabel: "free on this machine"}
+	m := plan.Machine{Cores: runtime.GOMAXPROCS(0), Kernels: kernel.Best().String(), BF16: kernel.Best() >= kernel.AVX512BF16, MemoryLabel: "free on this node"}
 	if t.memory != nil {
 		m.Memory = t.memory()
 	}
@@ -94,7 +94,7 @@ func (t *trainer) fit(c contract.TrainingConfig, shape plan.Shape, data plan.Dat
 func torchMachine(c contract.TrainingConfig, m plan.Machine, devices contract.Devices) plan.Machine {
 	out := plan.Machine{Memory: m.Memory, MemoryLabel: m.MemoryLabel, Cores: m.Cores, Torch: plan.TorchOn("cpu", false, c)}
 	if len(devices.GPUs) > 0 {
-		out.Memory, out.MemoryLabel, out.Torch = devices.GPUMemoryBytes, "on a card of this machine", plan.TorchOn("cuda", true, c)
+		out.Memory, out.MemoryLabel, out.Torch = devices.GPUMemoryBytes, "on a card of this node", plan.TorchOn("cuda", true, c)
 		if runtime.GOOS == "darwin" {
 			out.Torch = plan.TorchOn("mps", false, c)
 		}

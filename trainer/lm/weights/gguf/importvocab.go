@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/tunemesh/tunemesh/trainer/lm/tokenizer"
 )
 
 // vocabulary is the tokenizer in the metadata. Missing ids are -1.
@@ -195,9 +197,9 @@ func (v vocabulary) byteLevelParts(file object, ids map[string]int32) {
 	case "smollm":
 		file["pre_tokenizer"] = sequence(object{"type": "Digits", "individual_digits": true})
 	case "llama-bpe":
-		file["pre_tokenizer"] = sequence(split(llama3Pattern))
+		file["pre_tokenizer"] = sequence(split(tokenizer.Llama3Pattern))
 	case "qwen2":
-		file["pre_tokenizer"] = sequence(split(qwen2Pattern))
+		file["pre_tokenizer"] = sequence(split(tokenizer.Qwen2Pattern))
 	}
 	file["decoder"] = object{"type": "ByteLevel", "add_prefix_space": true, "trim_offsets": true, "use_regex": true}
 	file["model"] = object{

@@ -17,13 +17,6 @@ const (
 	tokenUnused      int32 = 5
 )
 
-// Regular expressions with which byte-level tokenizers split text, as in tokenizer.json.
-// llama.cpp has the same ones under the names llama-bpe and qwen2 (llama-vocab.cpp).
-const (
-	llama3Pattern = `(?i:'s|'t|'re|'ve|'m|'ll|'d)|[^\r\n\p{L}\p{N}]?\p{L}+|\p{N}{1,3}| ?[^\s\p{L}\p{N}]+[\r\n]*|\s*[\r\n]+|\s+(?!\S)|\s+`
-	qwen2Pattern  = `(?i:'s|'t|'re|'ve|'m|'ll|'d)|[^\r\n\p{L}\p{N}]?\p{L}+|\p{N}| ?[^\s\p{L}\p{N}]+[\r\n]*|\s*[\r\n]+|\s+(?!\S)|\s+`
-)
-
 // preTokenizer returns llama.cpp's name for the pre-tokenizer of tok, for
 // tokenizer.ggml.pre. It returns an error if llama.cpp has no such pre-tokenizer, because
 // the ids would differ.
@@ -80,9 +73,9 @@ func preTokenizer(tok *tokenizer.Tokenizer) (string, error) {
 		name = "smollm"
 	case len(parts) == 2 && !regex && parts[0].Type == "Split" && parts[0].Behavior == "Isolated" && !parts[0].Invert:
 		switch {
-		case parts[0].Pattern.Regex == llama3Pattern && normalizer == "":
+		case parts[0].Pattern.Regex == tokenizer.Llama3Pattern && normalizer == "":
 			name = "llama-bpe"
-		case parts[0].Pattern.Regex == qwen2Pattern && (normalizer == "" || normalizer == "NFC"):
+		case parts[0].Pattern.Regex == tokenizer.Qwen2Pattern && (normalizer == "" || normalizer == "NFC"):
 			name = "qwen2" // llama.cpp does not normalize to NFC, but nearly all text is NFC already
 		}
 	}
