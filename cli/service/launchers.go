@@ -3,7 +3,6 @@ package service
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"maps"
 	"net"
 	"path/filepath"
@@ -23,11 +22,9 @@ import (
 
 // clusters opens the backends of the launchers other than local. Each defines its flags in
 // launcherFlags.define.
-var clusters = map[string]func(f launcherFlags, log *slog.Logger) (remote.Backend, error){
-	"kubernetes": func(f launcherFlags, _ *slog.Logger) (remote.Backend, error) { return kubernetes.Open(f.kubernetes) },
-	"nomad": func(f launcherFlags, log *slog.Logger) (remote.Backend, error) {
-		return nomad.Open(f.nomad)
-	},
+var clusters = map[string]func(f launcherFlags) (remote.Backend, error){
+	"kubernetes": func(f launcherFlags) (remote.Backend, error) { return kubernetes.Open(f.kubernetes) },
+	"nomad":      func(f launcherFlags) (remote.Backend, error) { return nomad.Open(f.nomad) },
 }
 
 // launcherFlags say where the stages of an agent run.
@@ -64,7 +61,7 @@ func (f launcherFlags) apply(c *nodeagent.Config, host string) (close func() err
 		return nil, fmt.Errorf("there is no launcher %q: use local, %s", f.name, strings.Join(slices.Sorted(maps.Keys(clusters)), " or "))
 	}
 	log := c.Logger.With("component", "launcher")
-	cluster, err := open(f, log)
+	cluster, err := open(f)
 	if err != nil {
 		return nil, err
 	}
