@@ -42,12 +42,20 @@ test: ## run the fast tests
 suite: ## run a special suite, such as NAME=chaos; without NAME: list them
 	@test/suite.sh $(NAME)
 
+# Functions that the program does not call, but that must stay in their packages. Described makes the reference of the
+# settings, All lists the failpoints for the chaos suite, Peak runs assembly for benchmarks, and Words serves pretraining.
+unlinked = cli/settings/.* Service\.Described$$|failpoint/.* All$$|kernel/.* Peak$$|tokenizer/.* Words$$
+
 .PHONY: lint
-lint: ## run gofmt, go vet and staticcheck, and type-check for other platforms
+lint: ## run gofmt, go vet, staticcheck and deadcode, and type-check for other platforms
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); if [[ -n "$$unformatted" ]]; then echo "run gofmt -w on: $$unformatted"; exit 1; fi
 	go vet ./...
 	go run ./test/typecheck linux/arm64 darwin/arm64 windows/amd64
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
+	@# Only Linux builds all of the code.
+	@[[ $$(go env GOOS) == linux ]] || exit 0; \
+	dead=$$(go run golang.org/x/tools/cmd/deadcode@v0.54.0 ./cmd/tunemesh ./tools/dist); \
+	if grep -v -E '^$$|$(unlinked)' <<< "$$dead"; then echo "delete these functions, or move them to the tests"; exit 1; fi
 
 .PHONY: bench
 bench: ## run benchmarks (BENCH=regexp, PKG=./..., COUNT=1); benchstat reads bench.out
