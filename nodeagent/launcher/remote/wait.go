@@ -117,11 +117,11 @@ func (l *Launcher) follow(ctx context.Context, t *task, states chan<- State) {
 	}
 	unavailable := func(n int, err error) {
 		if n == 0 && ctx.Err() == nil {
-			log.Warn("the cluster does not answer; trying again", "cluster", l.Name(), "error", err)
+			log.Warn("the cluster does not respond; trying again", "cluster", l.Name(), "error", err)
 		}
 		if !t.isRunning() {
 			t.mu.Lock()
-			t.queued = fmt.Sprintf("%s does not answer: %v", l.Name(), err)
+			t.queued = fmt.Sprintf("%s does not respond: %v", l.Name(), err)
 			t.mu.Unlock()
 		}
 		_ = wait.Sleep(ctx, min(time.Second<<min(n, 5), 15*time.Second))

@@ -66,7 +66,7 @@ func explain(err error) error {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		why = "connection refused"
 	case request.Timeout():
-		why = "it did not answer in time"
+		why = "it did not respond in time"
 	default:
 		why = request.Err.Error()
 	}

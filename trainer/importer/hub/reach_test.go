@@ -31,7 +31,7 @@ func TestAnInvalidEndpointIsRefused(t *testing.T) {
 	}
 }
 
-// unreachable tries to download from a hub that does not answer. notices are the calls of
+// unreachable tries to download from a hub that does not respond. notices are the calls of
 // Config.Waiting.
 func unreachable(t *testing.T, endpoint string, transport *http.Transport) (notices []string, err error) {
 	t.Helper()

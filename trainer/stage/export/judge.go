@@ -145,7 +145,7 @@ func (e *exporter) ask(ctx context.Context, command []string, program, name stri
 	case ctx.Err() != nil:
 		return nil, ctx.Err() // the stage was stopped; this says nothing about the file
 	case errors.Is(limited.Err(), context.DeadlineExceeded):
-		return nil, &contract.Error{Class: contract.ClassTransient, Code: "JUDGE_TIMEOUT", Message: fmt.Sprintf("%s did not answer for %s within %s", program, name, judgeTimeout), Hint: "check " + contract.EnvExportJudge + " on the node"}
+		return nil, &contract.Error{Class: contract.ClassTransient, Code: "JUDGE_TIMEOUT", Message: fmt.Sprintf("%s did not respond for %s within %s", program, name, judgeTimeout), Hint: "check " + contract.EnvExportJudge + " on the node"}
 	case err != nil:
 		return nil, differs("%s failed to check %s: %v: %.400s", program, name, err, bytes.TrimSpace(said.Bytes()))
 	}
