@@ -227,7 +227,7 @@ func (c *Client) fault(res *http.Response, s Source, name string) error {
 	if name != "" {
 		what = s.Repo + "/" + name
 	}
-	e := &Error{Status: res.StatusCode, Code: res.Header.Get("X-Error-Code"), Message: fmt.Sprintf("%s: the hub answered %s", what, res.Status)}
+	e := &Error{Status: res.StatusCode, Code: res.Header.Get("X-Error-Code"), Message: fmt.Sprintf("%s: the hub responded with %s", what, res.Status)}
 	page := c.c.Endpoint + "/" + s.Repo
 	switch {
 	case res.StatusCode == http.StatusTooManyRequests || res.StatusCode >= 500:
