@@ -29,14 +29,9 @@ demo: build ## fine-tune a small model on sample data
 dev: build ## start a mesh of one node that keeps running
 	bin/tunemesh dev
 
-# The suites in test/ and deploy/ start whole meshes or need other programs: `make suite` runs them.
-fast = ./api/... ./cli/... ./cmd/... ./controlplane/... ./examples/... ./internal/... ./nodeagent/... ./scheduler/... ./trainer/... \
-	./ui/... ./test/assistant ./test/invariant ./test/rules
-
-# Many tests wait for timeouts, so more packages run at once than there are cores. `make lint` runs go vet.
 .PHONY: test
 test: ## run the fast tests
-	go test -vet=off -p $$(($$(getconf _NPROCESSORS_ONLN) + 2)) -timeout 15m $(fast)
+	@test/suite.sh fast
 
 .PHONY: suite
 suite: ## run a special suite, such as NAME=chaos; without NAME: list them

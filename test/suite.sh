@@ -24,7 +24,23 @@ engine() {
   (cd "$folder" && pwd)
 }
 
+# quick runs tests that compile quickly. Many of them wait for timeouts, so more packages run at once than there are cores.
+quick() {
+  source test/quick-build.sh
+  # Tests start this program. Building it first keeps them from compiling the same packages at the same time.
+  go build -o .cache/test/object-store ./controlplane/artifacts/s3test/store
+  go test -vet=off -p $(($(getconf _NPROCESSORS_ONLN) + 2)) -timeout 15m "$@"
+}
+
 case "${1:-}" in
+fast) #         what `make test` runs: the tests of all packages outside test/ and deploy/, and the rules of the project
+  # The packages that take longest come first.
+  quick ./controlplane/... ./nodeagent/... ./cmd/... ./trainer/... ./api/... ./cli/... ./examples/... ./internal/... ./scheduler/... \
+    ./ui/... ./test/assistant ./test/invariant ./test/rules
+  ;;
+short) #        the tests in test/ and deploy/ that run without being asked for: alert rules, events, short simulations, the checkers of other suites
+  quick ./test/... ./deploy/...
+  ;;
 e2e) #          the real binary: a mesh, SIGKILL and resume, three servers
   make build
   TUNEMESH_E2E=1 run -timeout 30m ./test/e2e/...
@@ -54,8 +70,9 @@ stores) #       the tests of the object store against a real MinIO and Garage (n
     TUNEMESH_TEST_STORE=$store run -timeout 20m -run "${RUN:-.}" -skip "$skip" ./controlplane/artifacts ./test/objects
   done
   ;;
-race) #         the tests of the trainer with the race detector, which `make test` leaves out there
-  run -race -timeout 15m ./trainer/...
+race) #         tests with the race detector (needs a C compiler; PACKAGES=./...)
+  # shellcheck disable=SC2086 # several packages are several words
+  quick -race ${PACKAGES:-./...}
   ;;
 tools) #        the modules in tools/: pretraining of the bundled model, the generator of dashboards
   for module in tools/*/go.mod; do (cd "${module%/*}" && go vet ./... && run ./...); done
