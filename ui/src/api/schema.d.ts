@@ -13,7 +13,7 @@ export interface paths {
         };
         /**
          * Get the keys that verify access tokens
-         * @description A JSON Web Key Set (RFC 7517). A valid signature does not say that the session still exists: only the API knows that.
+         * @description A JSON Web Key Set (RFC 7517). A valid signature does not prove that the session still exists: only the API knows that.
          */
         get: operations["get-signing-keys"];
         put?: never;
@@ -32,7 +32,7 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Stream the wording of an advice by a language model
+         * Stream advice as a language model words it
          * @description Ends with a message that has done. Each message is one api.AnswerPiece.
          *
          *     Requires the role viewer.
@@ -56,8 +56,8 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Find the task that some data are for
-         * @description Needs a dataset, some rows, or the beginning of a file. A dataset is read as a whole, with the code of a job's stages.
+         * Detect the task that fits some data
+         * @description Needs a dataset, some rows, or the beginning of a file. A dataset is read in full, the way a job would read it.
          *
          *     Requires the role user.
          */
@@ -98,7 +98,7 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Explain the curves of a training
+         * Explain the curves of a training run
          * @description Requires the role viewer.
          */
         post: operations["explain-metrics"];
@@ -119,7 +119,7 @@ export interface paths {
         put?: never;
         /**
          * Suggest a base model and settings
-         * @description From the amount and the kind of the data, the machines of the mesh, and earlier jobs on the same data.
+         * @description Based on the amount and kind of data, the nodes of the mesh, and earlier jobs on the same data.
          *
          *     Requires the role user.
          */
@@ -200,7 +200,7 @@ export interface paths {
         put?: never;
         /**
          * Wait until the login is approved
-         * @description Answers after half a minute at the latest. If the token is empty, nobody has decided yet: ask again.
+         * @description Responds within 30 seconds. If the token is empty, nobody has decided yet: repeat the request.
          */
         post: operations["finish-device-login"];
         delete?: never;
@@ -217,7 +217,7 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Get the program that waits with a code
+         * Get the pending login that has a code
          * @description Requires the role viewer.
          */
         get: operations["get-device-login"];
@@ -242,7 +242,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Get who is invited */
+        /** Get the details of an invitation */
         post: operations["get-invitation"];
         delete?: never;
         options?: never;
@@ -314,7 +314,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Get the ways in which people can sign in */
+        /** List the ways to sign in */
         get: operations["get-sign-in-options"];
         put?: never;
         post?: never;
@@ -396,7 +396,7 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Get who is signed in
+         * Get the current session
          * @description Requires the role viewer.
          */
         get: operations["get-session"];
@@ -474,7 +474,7 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * List which of the given files are missing in the object store
+         * List which of the given files are missing from the object store
          * @description Requires the role admin.
          */
         post: operations["find-missing-files"];
@@ -556,7 +556,7 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Start to replace the gossip encryption key
+         * Start replacing the gossip encryption key
          * @description The replacement takes three steps of a few heartbeats each, so that every member gets the new key in time. Repeating the request meanwhile has no effect.
          *
          *     Requires the role admin.
@@ -690,7 +690,7 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Transfer the leadership to another server
+         * Transfer leadership to another server
          * @description Requires the role admin.
          */
         post: operations["transfer-leadership"];
@@ -709,7 +709,7 @@ export interface paths {
         };
         /**
          * Compare jobs: settings, data and scores
-         * @description Lists only the settings and data that differ. Scores have 95 % confidence intervals, and differences to the first job.
+         * @description Lists only the settings and data that differ. Scores have 95 % confidence intervals, and differences from the first job.
          *
          *     Requires the role viewer.
          */
@@ -808,7 +808,7 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Get a presigned URL of a dataset's file
+         * Get a presigned URL for a dataset's file
          * @description Requires the role user.
          */
         get: operations["get-dataset-file"];
@@ -1008,7 +1008,7 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * List what the mesh no longer needs, the largest first
+         * List what the mesh no longer needs, largest first
          * @description Requires the role user.
          */
         get: operations["find-garbage"];
@@ -1275,7 +1275,7 @@ export interface paths {
         };
         /**
          * Get the curves of jobs
-         * @description Curves are thinned so that their highest and lowest points stay. Each attempt of a stage has its own curve, because a retry repeats steps.
+         * @description Curves are thinned so that their highest and lowest points are kept. Each attempt of a stage has its own curve, because a retry repeats steps.
          *
          *     Requires the role viewer.
          */
@@ -1454,7 +1454,7 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * List the files under base/NAME in the bucket models, to import them
+         * List the files under base/NAME in the models bucket, to import them
          * @description Requires the role user.
          */
         get: operations["list-model-objects"];
@@ -1522,7 +1522,7 @@ export interface paths {
         post?: never;
         /**
          * Remove a node and its credential
-         * @description Refused, unless forced, if attempts run on the node. Their stages then run on other nodes.
+         * @description Refused while attempts are running on the node, unless forced. If forced, their stages move to other nodes.
          *
          *     Requires the role admin.
          */
@@ -1565,7 +1565,7 @@ export interface paths {
         };
         /**
          * Get the load of a node over time
-         * @description Has a sample per minute of the last day. Only the leader keeps them: after a change of the leader, they begin again. For longer periods, use Prometheus.
+         * @description Has one sample per minute for the last day. Only the leader keeps them: when the leader changes, they begin again. For longer periods, use Prometheus.
          *
          *     Requires the role viewer.
          */
@@ -1653,7 +1653,7 @@ export interface paths {
         put?: never;
         post?: never;
         /**
-         * Sign yourself out somewhere else
+         * End one of your sessions
          * @description Requires the role viewer.
          */
         delete: operations["end-session"];
@@ -1774,7 +1774,7 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Get the used space by kind of file
+         * Get storage use by kind of file
          * @description Counts the files that the mesh knows of. Leftovers that can be removed are in /api/v1/garbage.
          *
          *     Requires the role viewer.
@@ -1797,7 +1797,7 @@ export interface paths {
         };
         /**
          * List tokens, newest first
-         * @description Admins see all tokens, others their own.
+         * @description Admins see all tokens, others their own. A user's token sees itself and those that were made with it.
          *
          *     Requires the role viewer.
          */
@@ -1805,7 +1805,7 @@ export interface paths {
         put?: never;
         /**
          * Create a token
-         * @description Users create tokens for themselves, which never grant more than the user may do. Admins also create those of machines, servers and programs. The response contains the token. It cannot be shown again, because the server keeps only its hash. Repeating the request with the same Idempotency-Key returns the same token, with status 200 instead of 201.
+         * @description Users create tokens for themselves, which never grant more than the user may do. Admins also create those of nodes, servers and programs. The response contains the token. It cannot be shown again, because the server keeps only its hash. Repeating the request with the same Idempotency-Key returns the same token, with status 200 instead of 201.
          *
          *     Requires the role viewer.
          */
@@ -1828,7 +1828,7 @@ export interface paths {
         post?: never;
         /**
          * Revoke a token
-         * @description The last admin token cannot be revoked as long as no admin account could sign in.
+         * @description Tokens and sessions that were created with it end too. The last admin token cannot be revoked as long as no admin account could sign in.
          *
          *     Requires the role viewer.
          */
@@ -1853,7 +1853,7 @@ export interface paths {
         put?: never;
         /**
          * Create an account, or invite somebody
-         * @description Without a password, the answer has an invitation: the code of a link with which its owner chooses one.
+         * @description Without a password, the response has an invitation: the code for a link where the new user chooses one.
          *
          *     Requires the role admin.
          */
@@ -1904,7 +1904,7 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Make a link with which a user chooses a new password
+         * Create a password reset link for a user
          * @description Requires the role admin.
          */
         post: operations["invite-user"];
@@ -1939,7 +1939,7 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * List your workspaces, with what they use
+         * List your workspaces and their usage
          * @description Requires the role viewer.
          */
         get: operations["list-workspaces"];
@@ -1963,7 +1963,7 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Get a workspace with its members, its quota and what it uses
+         * Get a workspace with its members, quota and usage
          * @description Requires the role viewer.
          */
         get: operations["get-workspace"];
@@ -1990,7 +1990,7 @@ export interface paths {
         };
         get?: never;
         /**
-         * Add a member to a workspace, or change the role
+         * Add a member to a workspace, or change their role
          * @description Only admins of the workspace or of the mesh can do this.
          *
          *     Requires the role user.
@@ -2053,7 +2053,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Check that the server is ready: it knows a leader and the object store answers */
+        /** Check that the server is ready: it knows a leader and the object store responds */
         get: operations["readyz"];
         put?: never;
         post?: never;
@@ -2100,7 +2100,7 @@ export interface components {
             lines?: number[];
             /** @description rows of the data, counted from 1; a header is row 1 */
             rows?: number[];
-            /** @description steps of the training */
+            /** @description training steps */
             steps?: number[];
         };
         AdviceFinding: {
@@ -2260,7 +2260,7 @@ export interface components {
             bytes: number;
             /** @example 20261222T020000Z */
             name: string;
-            /** @description where it is stored: bucket, folder or both */
+            /** @description its destinations: bucket, folder or both */
             places: string[];
             /** Format: date-time */
             taken_at: string;
@@ -3786,7 +3786,7 @@ export interface components {
             workspace?: string;
         };
         ModelChoice: {
-            /** @description it usually gives better results than the suggested model, and is trained in time too */
+            /** @description it usually gives better results than the suggested model, and also finishes training in time */
             better?: boolean;
             /** Format: int64 */
             memory_bytes?: number;
@@ -3803,7 +3803,7 @@ export interface components {
             pull?: string;
             /**
              * Format: double
-             * @description expected duration of the training; absent if it is unknown
+             * @description expected duration of the training run; absent if it is unknown
              */
             seconds?: number;
         };
