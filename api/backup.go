@@ -99,7 +99,8 @@ func (s BackupSchedule) Check() error {
 
 // Equal reports whether two schedules are the same.
 func (s BackupSchedule) Equal(o BackupSchedule) bool {
-	return s.Every == o.Every && slices.Equal(s.Recipients, o.Recipients) && s.Bucket == o.Bucket && s.Folder == o.Folder && s.KeepDays == o.KeepDays && s.KeepWeeks == o.KeepWeeks
+	return s.Every == o.Every && slices.Equal(s.Recipients, o.Recipients) && s.Bucket == o.Bucket &&
+		s.Folder == o.Folder && s.KeepDays == o.KeepDays && s.KeepWeeks == o.KeepWeeks
 }
 
 // Backup is an encrypted copy of the control plane's state.

@@ -31,7 +31,9 @@ func TestATokenContainsTheHashOfTheCA(t *testing.T) {
 
 func TestTheErrorForAnIncompleteTokenDoesNotContainIt(t *testing.T) {
 	complete := longToken().String()
-	for _, text := range []string{"M1", complete[:40], complete[:68], strings.Replace(complete, "::", ":", 1), strings.Replace(complete, "node", "", 1), complete[:2] + "zz" + complete[4:], complete[:2] + complete[4:], strings.TrimSuffix(complete, "abcdefghijkl_secretsecretsecret")} {
+	for _, text := range []string{"M1", complete[:40], complete[:68], strings.Replace(complete, "::", ":", 1),
+		strings.Replace(complete, "node", "", 1), complete[:2] + "zz" + complete[4:],
+		complete[:2] + complete[4:], strings.TrimSuffix(complete, "abcdefghijkl_secretsecretsecret")} {
 		_, err := api.ParseToken(text)
 		if err == nil {
 			t.Errorf("%s was accepted", text)

@@ -196,7 +196,8 @@ func (n StageSpec) validate(field string) []FieldError {
 		}
 	}
 	r := n.Requires
-	for name, value := range map[string]int64{"cpu_cores": int64(r.CPUCores), "memory_bytes": r.MemoryBytes, "disk_bytes": r.DiskBytes, "gpus": int64(r.GPUs), "gpu_memory_bytes": r.GPUMemoryBytes} {
+	for name, value := range map[string]int64{"cpu_cores": int64(r.CPUCores), "memory_bytes": r.MemoryBytes,
+		"disk_bytes": r.DiskBytes, "gpus": int64(r.GPUs), "gpu_memory_bytes": r.GPUMemoryBytes} {
 		if value < 0 {
 			fail(".requires."+name, "is negative")
 		}

@@ -25,7 +25,8 @@ func TestTheDefaultPipelineIsTheChainOfAllBuiltinStages(t *testing.T) {
 	if faults := p.Validate(); len(faults) > 0 {
 		t.Fatalf("default pipeline is invalid: %v", faults)
 	}
-	if got := p.TopologicalOrder(); !slices.Equal(got, []string{"dataset", "validation", "preprocessing", "training", "evaluation", "export"}) {
+	if got := p.TopologicalOrder(); !slices.Equal(got,
+		[]string{"dataset", "validation", "preprocessing", "training", "evaluation", "export"}) {
 		t.Errorf("order %v", got)
 	}
 }
@@ -38,18 +39,27 @@ func TestErrorsInAPipelineNameTheField(t *testing.T) {
 		words    string
 	}{
 		{"empty", api.Pipeline{}, "pipeline.stages", "empty"},
-		{"cycle", api.Pipeline{Stages: custom("a", "b", "c"), Edges: []api.Edge{{From: "a", To: "b"}, {From: "b", To: "c"}, {From: "c", To: "a"}}}, "pipeline.edges", "a -> b -> c -> a"},
-		{"self edge", api.Pipeline{Stages: custom("a"), Edges: []api.Edge{{From: "a", To: "a"}}}, "pipeline.edges[0]", `"a" cannot follow itself`},
-		{"unknown node", api.Pipeline{Stages: custom("a"), Edges: []api.Edge{{From: "a", To: "ghost"}}}, "pipeline.edges[0]", `unknown stage "ghost"`},
-		{"duplicate edge", api.Pipeline{Stages: custom("a", "b"), Edges: []api.Edge{{From: "a", To: "b"}, {From: "a", To: "b"}}}, "pipeline.edges[1]", "a -> b appears twice"},
+		{"cycle", api.Pipeline{Stages: custom("a", "b", "c"),
+			Edges: []api.Edge{{From: "a", To: "b"}, {From: "b", To: "c"}, {From: "c", To: "a"}}}, "pipeline.edges", "a -> b -> c -> a"},
+		{"self edge", api.Pipeline{Stages: custom("a"), Edges: []api.Edge{{From: "a", To: "a"}}},
+			"pipeline.edges[0]", `"a" cannot follow itself`},
+		{"unknown node", api.Pipeline{Stages: custom("a"), Edges: []api.Edge{{From: "a", To: "ghost"}}},
+			"pipeline.edges[0]", `unknown stage "ghost"`},
+		{"duplicate edge", api.Pipeline{Stages: custom("a", "b"), Edges: []api.Edge{{From: "a", To: "b"}, {From: "a", To: "b"}}},
+			"pipeline.edges[1]", "a -> b appears twice"},
 		{"duplicate node", api.Pipeline{Stages: custom("a", "a")}, "pipeline.stages[1].name", `"a" appears twice`},
 		{"bad name", api.Pipeline{Stages: custom("A b")}, "pipeline.stages[0].name", "lower-case"},
 		{"reserved name", api.Pipeline{Stages: custom("model")}, "pipeline.stages[0].name", "reserved"},
-		{"custom without command", api.Pipeline{Stages: []api.StageSpec{{Name: "x", Kind: api.KindCustom}}}, "pipeline.stages[0].command", "is required"},
-		{"builtin with command", api.Pipeline{Stages: []api.StageSpec{{Name: "x", Kind: "training", Command: []string{"true"}}}}, "pipeline.stages[0].command", "is not allowed"},
+		{"custom without command", api.Pipeline{Stages: []api.StageSpec{{Name: "x", Kind: api.KindCustom}}},
+			"pipeline.stages[0].command", "is required"},
+		{"builtin with command", api.Pipeline{Stages: []api.StageSpec{{Name: "x", Kind: "training", Command: []string{"true"}}}},
+			"pipeline.stages[0].command", "is not allowed"},
 		{"unknown kind", api.Pipeline{Stages: []api.StageSpec{{Name: "x", Kind: "cooking"}}}, "pipeline.stages[0].kind", `"cooking"`},
-		{"bad duration", api.Pipeline{Stages: []api.StageSpec{{Name: "x", Command: []string{"true"}, Timeout: "soon"}}}, "pipeline.stages[0].timeout", `"soon"`},
-		{"negative requirement", api.Pipeline{Stages: []api.StageSpec{{Name: "x", Command: []string{"true"}, Requires: api.Requirements{GPUs: -1}}}}, "pipeline.stages[0].requires.gpus", "negative"},
+		{"bad duration", api.Pipeline{Stages: []api.StageSpec{{Name: "x", Command: []string{"true"}, Timeout: "soon"}}},
+			"pipeline.stages[0].timeout", `"soon"`},
+		{"negative requirement",
+			api.Pipeline{Stages: []api.StageSpec{{Name: "x", Command: []string{"true"}, Requires: api.Requirements{GPUs: -1}}}},
+			"pipeline.stages[0].requires.gpus", "negative"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -7,7 +7,8 @@ import (
 )
 
 func TestASucceededStageNeverChanges(t *testing.T) {
-	all := []api.StageState{api.StagePending, api.StageReady, api.StageRunning, api.StageSucceeded, api.StageFailed, api.StageCancelled, api.StageSkipped}
+	all := []api.StageState{api.StagePending, api.StageReady, api.StageRunning,
+		api.StageSucceeded, api.StageFailed, api.StageCancelled, api.StageSkipped}
 	for _, next := range all {
 		if api.StageSucceeded.CanBecome(next) || api.StageSkipped.CanBecome(next) {
 			t.Errorf("a finished stage can become %s", next)

@@ -40,7 +40,8 @@ func TestFetchArtifacts(t *testing.T) {
 		if r := l.run("artifact", "get", jobID, "metrics.json", "-o", path); r.code != 0 {
 			t.Fatalf("exit code %d, %s", r.code, r.err)
 		}
-		if r := l.run("artifact", "get", jobID, "metrics.json", "-o", path); r.code != app.ExitUsage || !strings.Contains(r.err, "already exists") {
+		if r := l.run("artifact", "get", jobID, "metrics.json", "-o", path); r.code != app.ExitUsage ||
+			!strings.Contains(r.err, "already exists") {
 			t.Errorf("a second time: exit code %d, %s", r.code, r.err)
 		}
 		if r := l.run("artifact", "get", jobID, "metrics.json", "-o", path, "--force"); r.code != 0 {
@@ -59,14 +60,17 @@ func TestFetchArtifacts(t *testing.T) {
 		m.full = "adapter/adapter_model.safetensors"
 		dir := t.TempDir()
 		r := cmdline{t: t, mesh: m}.run("artifact", "get", jobID, "metrics.json", "adapter", "-o", filepath.Join(dir, "new", "out"))
-		if said := strings.Join(strings.Fields(r.err), " "); r.code != app.ExitInternal || !strings.Contains(said, "the disk is full: adapter/adapter_model.safetensors needs") || !strings.Contains(said, "Hint: free some space, or choose a folder on another disk with -o") {
+		if said := strings.Join(strings.Fields(r.err), " "); r.code != app.ExitInternal ||
+			!strings.Contains(said, "the disk is full: adapter/adapter_model.safetensors needs") ||
+			!strings.Contains(said, "Hint: free some space, or choose a folder on another disk with -o") {
 			t.Errorf("exit code %d, %s", r.code, said)
 		}
 		if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 			t.Errorf("left %v, %v", left, err)
 		}
 		m.full = ""
-		if r := (cmdline{t: t, mesh: m}).run("artifact", "get", jobID, "metrics.json", "adapter", "-o", filepath.Join(dir, "new", "out")); r.code != 0 {
+		if r := (cmdline{t: t, mesh: m}).run("artifact", "get", jobID, "metrics.json",
+			"adapter", "-o", filepath.Join(dir, "new", "out")); r.code != 0 {
 			t.Errorf("the same line again: exit code %d, %s", r.code, r.err)
 		}
 	})
@@ -77,7 +81,8 @@ func TestFetchArtifacts(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, "metrics.json"), []byte("mine"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if r := (cmdline{t: t, mesh: m}).run("artifact", "get", jobID, "metrics.json", "adapter", "-o", dir, "--force"); r.code != app.ExitInternal {
+		if r := (cmdline{t: t, mesh: m}).run("artifact", "get", jobID,
+			"metrics.json", "adapter", "-o", dir, "--force"); r.code != app.ExitInternal {
 			t.Errorf("exit code %d, %s", r.code, r.err)
 		}
 		if kept, err := os.ReadFile(filepath.Join(dir, "metrics.json")); err != nil || string(kept) != "mine" || tree(t, dir) != "metrics.json" {
@@ -89,7 +94,8 @@ func TestFetchArtifacts(t *testing.T) {
 		if err := os.Mkdir(filepath.Join(dir, "metrics.json"), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if r := (cmdline{t: t, mesh: meshWithFiles()}).run("artifact", "get", jobID, "adapter", "metrics.json", "-o", dir, "--force"); r.code != app.ExitUsage || tree(t, dir) != "" {
+		if r := (cmdline{t: t, mesh: meshWithFiles()}).run("artifact", "get", jobID, "adapter",
+			"metrics.json", "-o", dir, "--force"); r.code != app.ExitUsage || tree(t, dir) != "" {
 			t.Errorf("exit code %d, %s; files: %s", r.code, r.err, tree(t, dir))
 		}
 	})
@@ -114,7 +120,8 @@ func TestFetchArtifacts(t *testing.T) {
 		m := meshWithFiles()
 		m.artifacts = append(m.artifacts, art("export", "metrics.json", "artifacts", 3))
 		dir := t.TempDir()
-		if r := (cmdline{t: t, mesh: m}).run("artifact", "get", jobID, "metrics.json", "-o", dir); r.code != app.ExitUsage || !strings.Contains(r.err, "--stage") {
+		if r := (cmdline{t: t, mesh: m}).run("artifact", "get", jobID, "metrics.json", "-o", dir); r.code != app.ExitUsage ||
+			!strings.Contains(r.err, "--stage") {
 			t.Errorf("exit code %d, %s", r.code, r.err)
 		}
 		if r := (cmdline{t: t, mesh: m}).run("artifact", "get", jobID, "metrics.json", "--stage", "export", "-o", dir); r.code != 0 {
@@ -128,7 +135,8 @@ func TestFetchArtifacts(t *testing.T) {
 		"cannot write 2 artifacts":     {jobID, "adapter", "-o", "-"},
 		"the job has no artifact nope": {jobID, "nope"},
 	} {
-		if r := (cmdline{t: t, mesh: meshWithFiles()}).run(append([]string{"artifact", "get"}, args...)...); r.code == 0 || !strings.Contains(r.err, want) {
+		if r := (cmdline{t: t, mesh: meshWithFiles()}).run(append([]string{"artifact", "get"}, args...)...); r.code == 0 ||
+			!strings.Contains(r.err, want) {
 			t.Errorf("%v: exit code %d, %q; want %q", args, r.code, r.err, want)
 		}
 	}

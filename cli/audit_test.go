@@ -24,7 +24,8 @@ func TestAnExportShowsWhetherTheAuditLogWasReplaced(t *testing.T) {
 	if r := run("audit", "verify", write(lines[0]+lines[1])); r.code != 0 || !strings.Contains(r.out, "intact: 3 entries") {
 		t.Errorf("an older export: exit code %d, %s%s", r.code, r.out, r.err)
 	}
-	if r := run("audit", "verify", write(strings.Replace(exported.out, "bert", "carl", 1))); r.code != 2 || !strings.Contains(r.err, "line 3") {
+	if r := run("audit", "verify", write(strings.Replace(exported.out, "bert", "carl", 1))); r.code != 2 ||
+		!strings.Contains(r.err, "line 3") {
 		t.Errorf("a changed export: exit code %d, %s%s", r.code, r.out, r.err)
 	}
 }

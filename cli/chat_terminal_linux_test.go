@@ -74,10 +74,12 @@ func TestAConversationInATerminal(t *testing.T) {
 			answers = append(answers, strings.TrimSpace(answer))
 		}
 	}
-	if got := strings.Join(answers, "|"); got != "one|one|a|two" || !strings.Contains(u.seen.String(), "model u:a\nb") || !strings.Contains(u.seen.String(), "Press Ctrl-D to end") {
+	if got := strings.Join(answers, "|"); got != "one|one|a|two" ||
+		!strings.Contains(u.seen.String(), "model u:a\nb") || !strings.Contains(u.seen.String(), "Press Ctrl-D to end") {
 		t.Errorf("answers %q in %q", got, u.seen.String())
 	}
-	if text := strings.Join(strings.Fields(err.String()), " "); !strings.Contains(text, "Ctrl-D ends the conversation. The model was trained on single questions") {
+	if text := strings.Join(strings.Fields(err.String()), " "); !strings.Contains(text,
+		"Ctrl-D ends the conversation. The model was trained on single questions") {
 		t.Errorf("the beginning is %q", text)
 	}
 }

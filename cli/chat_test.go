@@ -146,7 +146,8 @@ func TestTheTunedModelOfAJobAnswers(t *testing.T) {
 func TestAReplacedBaseModelIsNotUsed(t *testing.T) {
 	m := demoMesh()
 	m.objects = map[string][]api.Artifact{"files of tunemesh-mini": stored(m, "model.safetensors")}
-	m.artifacts = []api.StageArtifact{{Stage: "training", Artifact: stored(m, "adapter/adapter_config.json")[0]}, {Stage: "export", Artifact: stored(m, "model_card.json")[0]}}
+	m.artifacts = []api.StageArtifact{{Stage: "training", Artifact: stored(m, "adapter/adapter_config.json")[0]},
+		{Stage: "export", Artifact: stored(m, "model_card.json")[0]}}
 	for sum, code := range map[string]int{sha("model.safetensors"): 0, "another": app.ExitRefused} {
 		m.bytes["model_card.json"] = `{"base_model":{"weights_sha256":"` + sum + `"}}`
 		r := cmdline{t: t, mesh: m}.run("chat", jobID, "hi", "--cache-dir", t.TempDir())
@@ -170,7 +171,8 @@ func TestAnAdapterInAFolderAnswers(t *testing.T) {
 	if r := l.run("chat", dir, "hi", "--model", folder(t)); r.code != 0 {
 		t.Errorf("exit code %d, %s", r.code, r.err)
 	}
-	if r := l.run("chat", dir, "hi", "--model", "other"); r.code != app.ExitRefused || !strings.Contains(r.err, "the mesh has no base model other for the adapter") {
+	if r := l.run("chat", dir, "hi", "--model", "other"); r.code != app.ExitRefused ||
+		!strings.Contains(r.err, "the mesh has no base model other for the adapter") {
 		t.Errorf("exit code %d, %s", r.code, r.err)
 	}
 }

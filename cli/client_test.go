@@ -79,7 +79,8 @@ func TestAFailedJobShowsItsVerdictToo(t *testing.T) {
 		m.jobs[i].State = api.JobFailed
 	}
 	env := map[string]string{"TUNEMESH_SERVER": server(t, m).URL, "TUNEMESH_TOKEN": "secret"}
-	if r := real(t, env).run("job", "show", jobID); !strings.Contains(r.out, "\nResult     The tuned model beats the base model: ") || strings.Contains(r.out, "Sample answers") {
+	if r := real(t, env).run("job", "show", jobID); !strings.Contains(r.out, "\nResult     The tuned model beats the base model: ") ||
+		strings.Contains(r.out, "Sample answers") {
 		t.Errorf("got:\n%s", r.out)
 	}
 }
@@ -111,9 +112,11 @@ func TestAnUnreachableServerIsReported(t *testing.T) {
 		code int
 		want string
 	}{
-		"nothing known":   {map[string]string{}, []string{"job", "list"}, app.ExitUnreachable, "tunemesh dev"},
-		"nobody there":    {map[string]string{"TUNEMESH_SERVER": url}, []string{"job", "list"}, app.ExitUnreachable, "no server responds at " + url},
-		"by flag":         {map[string]string{}, []string{"node", "list", "--server", url + "," + url}, app.ExitUnreachable, "no server responds at"},
+		"nothing known": {map[string]string{}, []string{"job", "list"}, app.ExitUnreachable, "tunemesh dev"},
+		"nobody there": {map[string]string{"TUNEMESH_SERVER": url},
+			[]string{"job", "list"}, app.ExitUnreachable, "no server responds at " + url},
+		"by flag": {map[string]string{}, []string{"node", "list", "--server", url + "," + url},
+			app.ExitUnreachable, "no server responds at"},
 		"no address":      {map[string]string{}, []string{"job", "list", "--server", "localhost:8440"}, app.ExitUsage, "http://HOST:PORT"},
 		"no such host":    {map[string]string{}, []string{"job", "list", "--server", "http://mesh.invalid"}, app.ExitUnreachable, "mesh.invalid"},
 		"version is fine": {map[string]string{"TUNEMESH_SERVER": url}, []string{"version"}, 0, ""},
@@ -211,7 +214,8 @@ func TestALoginKeepsThoseOfOtherMeshes(t *testing.T) {
 
 func TestTheLatestLocalMeshIsTheDefault(t *testing.T) {
 	path, a, b := filepath.Join(t.TempDir(), "context.json"), t.TempDir(), filepath.Join(t.TempDir(), "deleted")
-	for _, c := range []app.Context{{Server: "http://127.0.0.1:1", Dev: a}, {Server: "http://127.0.0.1:2", Dev: b}, {Server: "http://127.0.0.1:3", Dev: a}} {
+	for _, c := range []app.Context{{Server: "http://127.0.0.1:1", Dev: a},
+		{Server: "http://127.0.0.1:2", Dev: b}, {Server: "http://127.0.0.1:3", Dev: a}} {
 		if got, err := app.AddContext(path, c); err != nil || got != c {
 			t.Errorf("commands use %v, %v; want %v", got, err, c)
 		}

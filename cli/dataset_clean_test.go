@@ -14,7 +14,8 @@ func TestDatasetCleanWritesWhatWasAccepted(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("text,label\n")
 	for i := range 40 {
-		fmt.Fprintf(&b, "\"The %s number %d does not work since the update, please help me.\",bug\n", []string{"lamp", "switch", "remote", "hub"}[i%4], i*i*37)
+		fmt.Fprintf(&b, "\"The %s number %d does not work since the update, please help me.\",bug\n",
+			[]string{"lamp", "switch", "remote", "hub"}[i%4], i*i*37)
 	}
 	again := "\"Please send me a new invoice for the order of last week, thank you very much.\",billing\n"
 	b.WriteString(again + strings.Replace(again, "Please send", "please  send", 1))

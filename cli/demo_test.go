@@ -43,7 +43,8 @@ func chain(states ...api.StageState) []api.Stage {
 		}
 		switch s.State {
 		case api.StageSucceeded, api.StageFailed:
-			s.StartedAt, s.FinishedAt, s.Attempt, s.NodeID = agoP(time.Duration(200-20*i)*time.Second), agoP(time.Duration(188-20*i)*time.Second), 1, "node_5f0c2b9a7e31"
+			s.StartedAt, s.FinishedAt, s.Attempt, s.NodeID = agoP(time.Duration(200-20*i)*time.Second),
+				agoP(time.Duration(188-20*i)*time.Second), 1, "node_5f0c2b9a7e31"
 		case api.StageRunning:
 			s.StartedAt, s.Attempt, s.NodeID = agoP(72*time.Second), 1, "node_5f0c2b9a7e31"
 		}
@@ -63,29 +64,60 @@ func demoMesh() *fakeMesh {
 	  {"metric":"macro_f1","samples":180,"base":0.051,"tuned":0.9,"difference":0.849,"difference_ci95":[0.78,0.903],"significant":true,"baseline":{"value":0.047,"difference":0.853,"difference_ci95":[0.79,0.905],"significant":true}},
 	  {"metric":"loss","samples":180,"base":3.214,"tuned":0.412,"difference":-2.802,"difference_ci95":[-3.01,-2.59],"significant":true,"lower_is_better":true}],
 	 "answers":[{"input":"My invoice shows the wrong amount\nand nobody answers the phone since Monday, please help me, it is the third time that this happens and I am about to cancel the whole contract.","target":"billing","base":"shipping","tuned":"billing"},{"input":"Wo ist mein Paket? 📦","target":"shipping","base":"","tuned":"returns"}]}}`
-	done := api.JobDetail{Job: api.Job{JobSpec: api.JobSpec{ID: jobID, Name: "support tickets", DatasetID: "ds_3f2a9c41d07b8e65", Config: json.RawMessage(`{"training":{"rank":16}}`)}, State: api.JobSucceeded, Model: "tunemesh-mini", Owner: api.Owner{Name: "anna"}, CreatedAt: ago(4 * time.Minute), StartedAt: agoP(200 * time.Second), FinishedAt: agoP(88 * time.Second)}, Stages: chain(api.StageSucceeded, api.StageSucceeded, api.StageSucceeded, api.StageSucceeded, api.StageSucceeded, api.StageSucceeded)}
+	done := api.JobDetail{Job: api.Job{JobSpec: api.JobSpec{ID: jobID, Name: "support tickets", DatasetID: "ds_3f2a9c41d07b8e65",
+		Config: json.RawMessage(`{"training":{"rank":16}}`)}, State: api.JobSucceeded, Model: "tunemesh-mini", Owner: api.Owner{Name: "anna"},
+		CreatedAt: ago(4 * time.Minute), StartedAt: agoP(200 * time.Second), FinishedAt: agoP(88 * time.Second)},
+		Stages: chain(api.StageSucceeded, api.StageSucceeded, api.StageSucceeded, api.StageSucceeded, api.StageSucceeded, api.StageSucceeded)}
 	done.Stages[2].Output = json.RawMessage(`{"preprocessing":{"rows":1240,"train":900,"validation":60,"test":180,"dropped":{"missing":40,"duplicate":60},"redacted":{"email":12}}}`)
 	done.Stages[3].Metrics = map[string]float64{"train_loss": 0.41234, "tokens_per_second": 5120.3}
-	done.Stages[3].Checkpoints = []api.Checkpoint{{Name: "epoch_1", CreatedAt: ago(3 * time.Minute), Files: []api.Artifact{{Name: "state.json", Size: 41_000}}}, {Name: "epoch_2", CreatedAt: ago(2 * time.Minute)}}
+	done.Stages[3].Checkpoints = []api.Checkpoint{{Name: "epoch_1", CreatedAt: ago(3 * time.Minute),
+		Files: []api.Artifact{{Name: "state.json", Size: 41_000}}}, {Name: "epoch_2", CreatedAt: ago(2 * time.Minute)}}
 	done.Stages[4].Output = json.RawMessage(evaluation)
-	running := api.JobDetail{Job: api.Job{JobSpec: api.JobSpec{ID: "job_01JDCK9999999999999999RUN0", Name: "a job with a name that is much longer than anybody would want to read in a table of a hundred columns", DatasetID: "ds_3f2a9c41d07b8e65"}, State: api.JobRunning, Model: "tunemesh-mini", Owner: api.Owner{Name: "anna"}, CreatedAt: ago(2 * time.Minute), StartedAt: agoP(100 * time.Second)}, Stages: chain(api.StageSucceeded, api.StageSucceeded, api.StageReady)}
+	running := api.JobDetail{Job: api.Job{JobSpec: api.JobSpec{ID: "job_01JDCK9999999999999999RUN0",
+		Name: "a job with a name that is much longer than anybody would want to read in a table of a hundred columns", DatasetID: "ds_3f2a9c41d07b8e65"}, State: api.JobRunning,
+		Model: "tunemesh-mini", Owner: api.Owner{Name: "anna"}, CreatedAt: ago(2 * time.Minute),
+		StartedAt: agoP(100 * time.Second)}, Stages: chain(api.StageSucceeded, api.StageSucceeded, api.StageReady)}
 	running.Stages[2].WaitReason = "no node has a GPU with 8 GiB free; closest: ws-anna (CPU only)"
-	failed := api.JobDetail{Job: api.Job{JobSpec: api.JobSpec{ID: "job_01JDCK8888888888888888FA10", DatasetID: "ds_3f2a9c41d07b8e65"}, State: api.JobFailed, Reason: "stage validation is a dead letter", CreatedAt: ago(26 * time.Hour), StartedAt: agoP(26 * time.Hour), FinishedAt: agoP(25 * time.Hour)}, Stages: chain(api.StageSucceeded, api.StageFailed)}
+	failed := api.JobDetail{Job: api.Job{JobSpec: api.JobSpec{ID: "job_01JDCK8888888888888888FA10", DatasetID: "ds_3f2a9c41d07b8e65"},
+		State: api.JobFailed, Reason: "stage validation is a dead letter", CreatedAt: ago(26 * time.Hour),
+		StartedAt: agoP(26 * time.Hour), FinishedAt: agoP(25 * time.Hour)}, Stages: chain(api.StageSucceeded, api.StageFailed)}
 	failed.Stages[1].Tries = 1
-	failed.Stages[1].Error = &api.StageError{Class: "bad_input", Code: "RAGGED_ROW", Message: "row has 3 fields, the header has 5", File: "tickets.csv", Row: 811, Column: "queue", Hint: "quote fields that hold commas or line breaks"}
+	failed.Stages[1].Error = &api.StageError{Class: "bad_input", Code: "RAGGED_ROW", Message: "row has 3 fields, the header has 5",
+		File: "tickets.csv", Row: 811, Column: "queue", Hint: "quote fields that hold commas or line breaks"}
 	failedStage := failed.Stages[1]
 	return &fakeMesh{
-		jobs:     []api.JobDetail{running, done, failed},
-		datasets: []api.Dataset{{ID: "ds_3f2a9c41d07b8e65", Name: "support-tickets-of-the-whole-year-2026-exported-by-the-help-desk-in-november-final-2.csv", Format: "csv", Size: 4_212_345, SHA256: strings.Repeat("3f2a9c41d07b8e65", 4), Key: "raw/ds_3f2a9c41d07b8e65.csv", Owner: api.Owner{Name: "anna"}, CreatedAt: ago(3 * time.Hour)}},
+		jobs: []api.JobDetail{running, done, failed},
+		datasets: []api.Dataset{{ID: "ds_3f2a9c41d07b8e65", Name: "support-tickets-of-the-whole-year-2026-exported-by-the-help-desk-in-november-final-2.csv", Format: "csv",
+			Size: 4_212_345, SHA256: strings.Repeat("3f2a9c41d07b8e65", 4), Key: "raw/ds_3f2a9c41d07b8e65.csv",
+			Owner: api.Owner{Name: "anna"}, CreatedAt: ago(3 * time.Hour)}},
 		nodes: []api.Node{
-			{ID: "node_5f0c2b9a7e31", Name: "ws-anna", Status: api.NodeAlive, LastSeen: agoP(2 * time.Second), CreatedAt: ago(50 * time.Hour), Running: 1, Version: "0.1.0", Protocol: 1, Labels: map[string]string{"rack": "a", "owner": "anna"}, Capability: api.Capability{OS: "linux", Arch: "amd64", Hostname: "ws-anna.example.org", CPU: api.CPU{Model: "AMD EPYC 9R14", Cores: 2, Features: []string{"avx2", "avx512f", "avx512bw", "avx512vl", "avx512dq", "avx512vnni", "avx512bf16", "fma3", "f16c", "sse4.2"}}, MemoryBytes: 24 << 30, DiskBytes: 100 << 30, Engines: []api.Engine{{Name: "native", Available: true, Devices: []string{"cpu"}, Version: "0.1.0"}, {Name: "peft", Reason: "python3 is not installed"}}, Launchers: []string{"local"},
-				Isolation: &api.Isolation{Level: api.IsolationFull, Detail: "each stage runs as its own user and can open only its own files"}}},
-			{ID: "node_aaaaaaaaaaaa", Name: "gpu-box", Status: api.NodeDisconnected, LastSeen: agoP(3 * time.Minute), Drain: true, CreatedAt: ago(time.Hour), Capability: api.Capability{OS: "linux", Arch: "amd64", CPU: api.CPU{Cores: 64}, MemoryBytes: 512 << 30, GPUs: []api.GPU{{Index: 0, Kind: "cuda", Name: "NVIDIA H100 80GB HBM3", MemoryBytes: 80 << 30, MemoryFreeBytes: 78 << 30, Driver: "550.54", ComputeCapability: "9.0"}, {Index: 1, Kind: "cuda", Name: "NVIDIA H100 80GB HBM3", MemoryBytes: 80 << 30}}, Engines: []api.Engine{{Name: "native", Available: true}, {Name: "peft", Available: true}}}},
+			{ID: "node_5f0c2b9a7e31", Name: "ws-anna", Status: api.NodeAlive, LastSeen: agoP(2 * time.Second), CreatedAt: ago(50 * time.Hour),
+				Running: 1, Version: "0.1.0", Protocol: 1, Labels: map[string]string{"rack": "a", "owner": "anna"},
+				Capability: api.Capability{OS: "linux", Arch: "amd64", Hostname: "ws-anna.example.org",
+					CPU: api.CPU{Model: "AMD EPYC 9R14", Cores: 2, Features: []string{"avx2", "avx512f", "avx512bw", "avx512vl", "avx512dq", "avx512vnni",
+						"avx512bf16", "fma3", "f16c", "sse4.2"}}, MemoryBytes: 24 << 30, DiskBytes: 100 << 30,
+					Engines: []api.Engine{{Name: "native", Available: true, Devices: []string{"cpu"}, Version: "0.1.0"},
+						{Name: "peft", Reason: "python3 is not installed"}}, Launchers: []string{"local"},
+					Isolation: &api.Isolation{Level: api.IsolationFull, Detail: "each stage runs as its own user and can open only its own files"}}},
+			{ID: "node_aaaaaaaaaaaa", Name: "gpu-box", Status: api.NodeDisconnected, LastSeen: agoP(3 * time.Minute), Drain: true,
+				CreatedAt: ago(time.Hour), Capability: api.Capability{OS: "linux", Arch: "amd64", CPU: api.CPU{Cores: 64}, MemoryBytes: 512 << 30,
+					GPUs: []api.GPU{{Index: 0, Kind: "cuda", Name: "NVIDIA H100 80GB HBM3", MemoryBytes: 80 << 30, MemoryFreeBytes: 78 << 30,
+						Driver: "550.54", ComputeCapability: "9.0"}, {Index: 1, Kind: "cuda", Name: "NVIDIA H100 80GB HBM3", MemoryBytes: 80 << 30}},
+					Engines: []api.Engine{{Name: "native", Available: true}, {Name: "peft", Available: true}}}},
 		},
-		models:    []api.Model{{Name: "tunemesh-mini", Architecture: "LlamaForCausalLM", Parameters: 3_412_000, License: "Apache-2.0", SHA256: strings.Repeat("ab", 32), CreatedAt: ago(72 * time.Hour), Files: []api.Artifact{{Name: "model.safetensors", Bucket: "models", Key: "base/tunemesh-mini/model.safetensors", Size: 6_824_000}, {Name: "config.json", Bucket: "models", Key: "base/tunemesh-mini/config.json", Size: 712}}}},
-		artifacts: []api.StageArtifact{art("training", "adapter/adapter_config.json", "models", 612), art("training", "adapter/adapter_model.safetensors", "models", 120_000), art("evaluation", "metrics.json", "artifacts", 4100), art("export", "model-f16.gguf", "models", 6_900_000)},
-		letters:   []api.DeadLetter{{JobID: failed.ID, Stage: "validation", Fence: 41, Tries: 1, NodeID: "node_5f0c2b9a7e31", Error: *failedStage.Error, CreatedAt: ago(25 * time.Hour), Events: []api.Event{{Seq: 8, Timestamp: ago(25 * time.Hour), Level: api.LevelInfo, Stage: "validation", Message: "reads tickets.csv"}, {Seq: 9, Timestamp: ago(25 * time.Hour), Level: api.LevelError, Stage: "validation", ErrorCode: "RAGGED_ROW", Message: "row has 3 fields, the header has 5"}}}},
-		events:    demoEvents(),
+		models: []api.Model{{Name: "tunemesh-mini", Architecture: "LlamaForCausalLM", Parameters: 3_412_000, License: "Apache-2.0",
+			SHA256: strings.Repeat("ab", 32), CreatedAt: ago(72 * time.Hour),
+			Files: []api.Artifact{{Name: "model.safetensors", Bucket: "models", Key: "base/tunemesh-mini/model.safetensors", Size: 6_824_000},
+				{Name: "config.json", Bucket: "models", Key: "base/tunemesh-mini/config.json", Size: 712}}}},
+		artifacts: []api.StageArtifact{art("training", "adapter/adapter_config.json", "models", 612),
+			art("training", "adapter/adapter_model.safetensors", "models", 120_000),
+			art("evaluation", "metrics.json", "artifacts", 4100), art("export", "model-f16.gguf", "models", 6_900_000)},
+		letters: []api.DeadLetter{{JobID: failed.ID, Stage: "validation", Fence: 41, Tries: 1, NodeID: "node_5f0c2b9a7e31",
+			Error: *failedStage.Error, CreatedAt: ago(25 * time.Hour),
+			Events: []api.Event{{Seq: 8, Timestamp: ago(25 * time.Hour), Level: api.LevelInfo, Stage: "validation", Message: "reads tickets.csv"},
+				{Seq: 9, Timestamp: ago(25 * time.Hour), Level: api.LevelError, Stage: "validation",
+					ErrorCode: "RAGGED_ROW", Message: "row has 3 fields, the header has 5"}}}},
+		events: demoEvents(),
 		garbage: api.Garbage{Files: 63, Bytes: 2_100_000_000, UnknownFiles: 3, UnknownBytes: 4000, Items: []api.GarbageItem{
 			{Kind: "checkpoints", ID: jobID, Reason: "the job has succeeded", Files: 60, Bytes: 2_000_000_000},
 			{Kind: "model files", Reason: "no base model needs them", Files: 3, Bytes: 100_000_000}}},
@@ -103,7 +135,8 @@ func meshWithFiles() *fakeMesh {
 }
 
 func art(stage, name, bucket string, size int64) api.StageArtifact {
-	return api.StageArtifact{Stage: stage, Artifact: api.Artifact{Name: name, Bucket: bucket, Key: "jobs/" + jobID + "/41/" + name, Size: size, SHA256: strings.Repeat("cd", 32)}}
+	return api.StageArtifact{Stage: stage,
+		Artifact: api.Artifact{Name: name, Bucket: bucket, Key: "jobs/" + jobID + "/41/" + name, Size: size, SHA256: strings.Repeat("cd", 32)}}
 }
 
 // demoEvents returns the events of a short job.
@@ -116,12 +149,16 @@ func demoEvents() []api.Event {
 		out = append(out, e)
 	}
 	add(0, api.Event{Type: api.EventState, Level: api.LevelInfo, From: "pending", To: "running"})
-	add(time.Second, api.Event{Type: api.EventState, Level: api.LevelInfo, Stage: "training", Attempt: 1, NodeID: "node_5f0c2b9a7e31", From: "ready", To: "running", Message: "stage training is placed on node_5f0c2b9a7e31 (attempt 1)"})
+	add(time.Second, api.Event{Type: api.EventState, Level: api.LevelInfo, Stage: "training", Attempt: 1,
+		NodeID: "node_5f0c2b9a7e31", From: "ready", To: "running", Message: "stage training is placed on node_5f0c2b9a7e31 (attempt 1)"})
 	add(time.Second, api.Event{Level: api.LevelInfo, Stage: "training", Attempt: 1, Message: "rank 8 on 7 kinds of layers"})
 	for i := int64(1); i <= 12; i++ {
-		add(time.Second, api.Event{Type: api.EventMetric, Level: api.LevelInfo, Stage: "training", Attempt: 1, Step: p(i * 10), Loss: p(3 / float64(i)), SamplesPerSec: p(311.4), Progress: &api.Progress{Done: i * 10, Total: 120, Unit: "steps", ETASeconds: float64(12 - i)}})
+		add(time.Second, api.Event{Type: api.EventMetric, Level: api.LevelInfo, Stage: "training", Attempt: 1, Step: p(i * 10),
+			Loss: p(3 / float64(i)), SamplesPerSec: p(311.4),
+			Progress: &api.Progress{Done: i * 10, Total: 120, Unit: "steps", ETASeconds: float64(12 - i)}})
 	}
-	add(time.Second, api.Event{Level: api.LevelWarn, Stage: "training", Attempt: 1, ErrorCode: "SLOW_DISK", Message: "a checkpoint took 4 s", Fields: json.RawMessage(`{"seconds":4}`)})
+	add(time.Second, api.Event{Level: api.LevelWarn, Stage: "training", Attempt: 1,
+		ErrorCode: "SLOW_DISK", Message: "a checkpoint took 4 s", Fields: json.RawMessage(`{"seconds":4}`)})
 	add(time.Second, api.Event{Type: api.EventState, Level: api.LevelInfo, Stage: "training", Attempt: 1, From: "running", To: "succeeded"})
 	add(time.Second, api.Event{Type: api.EventState, Level: api.LevelInfo, From: "running", To: "succeeded", Message: "job has succeeded"})
 	return out

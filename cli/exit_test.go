@@ -45,12 +45,15 @@ func TestLocalErrorsAreNotReportedAsNetworkErrors(t *testing.T) {
 		code int
 		want string
 	}{
-		"a full disk":          {&client.CallError{What: "download a", Err: &fs.PathError{Op: "write", Path: "/out/a", Err: syscall.ENOSPC}}, app.ExitInternal, "the disk is full: cannot write /out/a Hint: free some space"},
+		"a full disk": {&client.CallError{What: "download a", Err: &fs.PathError{Op: "write", Path: "/out/a", Err: syscall.ENOSPC}},
+			app.ExitInternal, "the disk is full: cannot write /out/a Hint: free some space"},
 		"a full disk, no file": {fmt.Errorf("sync: %w", syscall.ENOSPC), app.ExitInternal, "the disk is full Hint:"},
-		"a quota":              {&os.LinkError{Op: "rename", Old: "/out/.a", New: "/out/a", Err: syscall.EDQUOT}, app.ExitInternal, "disk quota of this user is exceeded: cannot write /out/a"},
+		"a quota": {&os.LinkError{Op: "rename", Old: "/out/.a", New: "/out/a", Err: syscall.EDQUOT},
+			app.ExitInternal, "disk quota of this user is exceeded: cannot write /out/a"},
 		"a port that is taken": {listen(taken.Addr().String()), app.ExitUsage, "choose another --http-addr"},
 		"no address to listen": {listen("nonsense"), app.ExitUsage, "HOST:PORT"},
-		"no address in a flag": {fmt.Errorf("--http-addr: %w", noAddress), app.ExitUsage, "--http-addr: address nonsense: missing port in address Hint: write the listen address as HOST:PORT"},
+		"no address in a flag": {fmt.Errorf("--http-addr: %w", noAddress), app.ExitUsage,
+			"--http-addr: address nonsense: missing port in address Hint: write the listen address as HOST:PORT"},
 		"another's address":    {listen("192.0.2.1:0"), app.ExitUsage, "this machine does not have that address"},
 		"a name of no machine": {listen("no-such-host.invalid:0"), app.ExitUsage, "controlplane: listen for the API"},
 		"no file":              {fmt.Errorf("engine install: requirements: %w", missing), app.ExitInternal, "engine install: requirements: open"},
@@ -58,11 +61,15 @@ func TestLocalErrorsAreNotReportedAsNetworkErrors(t *testing.T) {
 		"an error number":      {fmt.Errorf("lock: %w", syscall.EBADF), app.ExitInternal, "lock: bad file descriptor"},
 		"a file cut off":       {fmt.Errorf("the log: %w", io.ErrUnexpectedEOF), app.ExitInternal, "the log: unexpected EOF"},
 		"a time that is over":  {fmt.Errorf("no leader: %w", context.DeadlineExceeded), app.ExitInternal, "no leader"},
-		"a connection cut off": {&client.CallError{What: "GET /api/v1/jobs", Err: io.ErrUnexpectedEOF}, app.ExitUnreachable, "lost the connection to the server"},
-		"no response in time":  {&client.CallError{What: "GET /api/v1/jobs", Err: context.DeadlineExceeded}, app.ExitUnreachable, "did not respond in time"},
-		"nobody there":         {&client.CallError{What: "GET /api/v1/jobs", Err: &url.Error{Op: "Get", URL: "http://mesh.test/v1", Err: &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}}}, app.ExitUnreachable, "no server responds at http://mesh.test"},
-		"no way there":         {&net.OpError{Op: "dial", Err: syscall.EHOSTUNREACH}, app.ExitUnreachable, "the server cannot be reached"},
-		"an invalid response":  {&client.CallError{What: "GET /api/v1/jobs", Err: errors.New("decode response: invalid character")}, app.ExitInternal, "decode response"},
+		"a connection cut off": {&client.CallError{What: "GET /api/v1/jobs", Err: io.ErrUnexpectedEOF},
+			app.ExitUnreachable, "lost the connection to the server"},
+		"no response in time": {&client.CallError{What: "GET /api/v1/jobs", Err: context.DeadlineExceeded},
+			app.ExitUnreachable, "did not respond in time"},
+		"nobody there": {&client.CallError{What: "GET /api/v1/jobs", Err: &url.Error{Op: "Get", URL: "http://mesh.test/v1",
+			Err: &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}}}, app.ExitUnreachable, "no server responds at http://mesh.test"},
+		"no way there": {&net.OpError{Op: "dial", Err: syscall.EHOSTUNREACH}, app.ExitUnreachable, "the server cannot be reached"},
+		"an invalid response": {&client.CallError{What: "GET /api/v1/jobs", Err: errors.New("decode response: invalid character")},
+			app.ExitInternal, "decode response"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var said strings.Builder
@@ -79,7 +86,8 @@ func TestAnInvalidSnapshotFileIsAUsageError(t *testing.T) {
 	s := server(t, demoMesh())
 	l := real(t, map[string]string{"TUNEMESH_SERVER": s.URL, "TUNEMESH_TOKEN": "secret"})
 	for _, verb := range []string{"inspect", "restore"} {
-		for path, want := range map[string]string{file(t, "s", "{"): "is not a valid snapshot", filepath.Join(t.TempDir(), "s"): "does not exist"} {
+		for path, want := range map[string]string{file(t, "s", "{"): "is not a valid snapshot",
+			filepath.Join(t.TempDir(), "s"): "does not exist"} {
 			if r := l.run("snapshot", verb, path); r.code != app.ExitUsage || !strings.Contains(r.err, want) {
 				t.Errorf("%s: exit code %d, %s; want %q", verb, r.code, r.err, want)
 			}
@@ -93,7 +101,8 @@ func TestEveryErrorIsJSONWithJSON(t *testing.T) {
 	l := cmdline{t: t, mesh: demoMesh()}
 	everyCommand(l.root(nil, nil), func(c *cobra.Command) {
 		verb := strings.Fields(c.CommandPath())[1:]
-		for _, wrong := range [][]string{{"--no-such-flag", "--json"}, {"--json", "one", "two", "three", "four"}, {"--json", "--server", "mesh"}} {
+		for _, wrong := range [][]string{{"--no-such-flag", "--json"},
+			{"--json", "one", "two", "three", "four"}, {"--json", "--server", "mesh"}} {
 			if c.HasSubCommands() && len(wrong) == 3 {
 				continue // prints its help
 			}

@@ -27,7 +27,8 @@ func TestOldDownloadsAreRemoved(t *testing.T) {
 		return path
 	}
 	used := put("models/0123/model.safetensors", time.Hour)
-	old := []string{put("models/4567/model.safetensors", 50*time.Hour), put("jobs/"+jobID+"-89ab/adapter.safetensors", 30*time.Hour), put("hub/org--name/model.safetensors.part", 25*time.Hour)}
+	old := []string{put("models/4567/model.safetensors", 50*time.Hour),
+		put("jobs/"+jobID+"-89ab/adapter.safetensors", 30*time.Hour), put("hub/org--name/model.safetensors.part", 25*time.Hour)}
 	for _, c := range []struct {
 		args []string
 		want string

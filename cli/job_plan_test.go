@@ -23,7 +23,8 @@ func TestADryRunSubmitsNothing(t *testing.T) {
 					t.Errorf("the plan does not say %q:\n%s", words, r.out)
 				}
 			}
-			if got := string(m.planned[0].Config); !sameJSON(t, got, `{"training":{"epochs":2}}`) || (m.planned[0].DatasetID == someDataset) != (name == "a dataset") {
+			if got := string(m.planned[0].Config); !sameJSON(t, got, `{"training":{"epochs":2}}`) ||
+				(m.planned[0].DatasetID == someDataset) != (name == "a dataset") {
 				t.Errorf("planned %+v", m.planned[0])
 			}
 		})
@@ -46,12 +47,16 @@ func TestADryRunSaysWhatNodesLack(t *testing.T) {
 	m.jobPlan = &api.JobPlan{Model: "smol", Stages: []api.StagePlan{{Stage: "training", Engine: "peft", MemoryBytes: 3 << 30,
 		Settings: []api.PlanSetting{{Field: "memory", Value: "3.0 GiB", Reason: "PyTorch on the CPU"}},
 		Memory:   []api.PlanPart{{Name: "weights", Bytes: 1 << 30}},
-		Nodes:    []api.PlanNode{{Node: "ws-anna", Reason: "not installed; run tunemesh engine install peft"}, {Node: "gpu-1", CanRun: true, Reason: "NVIDIA L4 with 23.0 GiB"}},
-		Waits:    "no node can run the engine peft",
-		Time:     &api.PlanTime{Seconds: 125, AtLeast: 60, AtMost: 250, Tokens: 250_000, TokensPerSec: 2000, Basis: "measured on node gpu-1 by job 01JD", GPUHours: 0.28},
+		Nodes: []api.PlanNode{{Node: "ws-anna", Reason: "not installed; run tunemesh engine install peft"},
+			{Node: "gpu-1", CanRun: true, Reason: "NVIDIA L4 with 23.0 GiB"}},
+		Waits: "no node can run the engine peft",
+		Time: &api.PlanTime{Seconds: 125, AtLeast: 60, AtMost: 250, Tokens: 250_000,
+			TokensPerSec: 2000, Basis: "measured on node gpu-1 by job 01JD", GPUHours: 0.28},
 	}}}
 	r := cmdline{t: t, mesh: m}.run("job", "submit", "--dry-run")
-	for _, words := range []string{"Engine", "peft", "about 2m05s of training (1m00s to 4m10s), 0.3 GPU-hours: 250,000 tokens", "Would wait", "Memory      3.0 GiB", "weights     1.0 GiB", "no node can run the engine peft", "PyTorch on the CPU", "ws-anna  no", "not installed; run tunemesh engine install peft", "gpu-1    yes", "NVIDIA L4"} {
+	for _, words := range []string{"Engine", "peft", "about 2m05s of training (1m00s to 4m10s), 0.3 GPU-hours: 250,000 tokens", "Would wait",
+		"Memory      3.0 GiB", "weights     1.0 GiB", "no node can run the engine peft", "PyTorch on the CPU",
+		"ws-anna  no", "not installed; run tunemesh engine install peft", "gpu-1    yes", "NVIDIA L4"} {
 		if !strings.Contains(r.out, words) {
 			t.Errorf("the plan does not say %q:\n%s", words, r.out)
 		}

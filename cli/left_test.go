@@ -22,7 +22,8 @@ func TestADeadLetterShowsTheStartAndEndOfALongEvent(t *testing.T) {
 	m := demoMesh()
 	m.letters[0].Events[0].Message = "begin " + strings.Repeat("data ", 2000) + "end"
 	r := cmdline{t: t, mesh: m}.run("job", "dead-letters")
-	if n := strings.Count(r.out, "\n"); r.code != 0 || n > 30 || !strings.Contains(r.out, "begin") || !strings.Contains(r.out, "data end") || !strings.Contains(r.out, "tunemesh job logs") {
+	if n := strings.Count(r.out, "\n"); r.code != 0 || n > 30 || !strings.Contains(r.out, "begin") ||
+		!strings.Contains(r.out, "data end") || !strings.Contains(r.out, "tunemesh job logs") {
 		t.Errorf("exit code %d, %d lines\n%s", r.code, n, r.out)
 	}
 }

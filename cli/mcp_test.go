@@ -19,7 +19,8 @@ func mcpClient(t *testing.T, mesh *fakeMesh, ask func(string) string, args ...st
 	t.Helper()
 	fromClient, toServer := io.Pipe()
 	fromServer, toClient := io.Pipe()
-	l := cmdline{t: t, mesh: mesh, stdin: fromClient, env: map[string]string{"TUNEMESH_SERVER": "http://mesh.test", "XDG_CONFIG_HOME": t.TempDir()}}
+	l := cmdline{t: t, mesh: mesh, stdin: fromClient,
+		env: map[string]string{"TUNEMESH_SERVER": "http://mesh.test", "XDG_CONFIG_HOME": t.TempDir()}}
 	var said strings.Builder
 	ended := make(chan int, 1)
 	go func() {
@@ -32,7 +33,8 @@ func mcpClient(t *testing.T, mesh *fakeMesh, ask func(string) string, args ...st
 			return &mcp.ElicitResult{Action: ask(r.Params.Message)}, nil
 		}
 	}
-	s, err := mcp.NewClient(&mcp.Implementation{Name: "test", Version: "1"}, o).Connect(t.Context(), &mcp.IOTransport{Reader: fromServer, Writer: toServer}, nil)
+	s, err := mcp.NewClient(&mcp.Implementation{Name: "test", Version: "1"}, o).Connect(t.Context(),
+		&mcp.IOTransport{Reader: fromServer, Writer: toServer}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -114,7 +116,8 @@ func TestMCPRefusesAnAnswerToAnotherQuestion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if text := r.Content[0].(*mcp.TextContent).Text; !r.IsError || !strings.Contains(text, "was not asked about this change") || mesh.cancelled != "" {
+	if text := r.Content[0].(*mcp.TextContent).Text; !r.IsError ||
+		!strings.Contains(text, "was not asked about this change") || mesh.cancelled != "" {
 		t.Errorf("%s; cancelled: %q", text, mesh.cancelled)
 	}
 }

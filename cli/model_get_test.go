@@ -34,7 +34,8 @@ func TestAModelIsDownloaded(t *testing.T) {
 	if data, err := os.ReadFile(filepath.Join(dir, "model.safetensors")); err != nil || string(data) != "model.safetensors" {
 		t.Errorf("%q, %v", data, err)
 	}
-	if r := l.run("model", "get", "tune", folder(t, "mine")); r.code != app.ExitUsage || !strings.Contains(r.err, "already exists and has other files") {
+	if r := l.run("model", "get", "tune", folder(t, "mine")); r.code != app.ExitUsage ||
+		!strings.Contains(r.err, "already exists and has other files") {
 		t.Errorf("into another folder: exit code %d, %s", r.code, r.err)
 	}
 	if r := l.run("model", "get", "none"); r.code != app.ExitRefused || !strings.Contains(r.err, "there is no model \"none\"") {

@@ -57,10 +57,12 @@ func fakeImport(_ context.Context, r app.ImportRequest) (app.Imported, error) {
 	progress(2, 2)
 	sum := sha256.Sum256(data)
 	return app.Imported{
-		Architecture: "LlamaForCausalLM", Parameters: 134_515_008, DType: "F32", SourceDType: "Q4_1" + dtype, Context: 8192, Tokenizer: "byte-level BPE, 49152 tokens",
-		Template: "own", License: "apache-2.0", Notes: []string{"the weights are exact"}, Warnings: []string{"set template to chatml in the job's config"},
-		Files:  []api.ModelFile{{Name: "model.safetensors", Size: int64(len(data)), SHA256: hex.EncodeToString(sum[:])}},
-		Source: from, Done: done,
+		Architecture: "LlamaForCausalLM", Parameters: 134_515_008, DType: "F32",
+		SourceDType: "Q4_1" + dtype, Context: 8192, Tokenizer: "byte-level BPE, 49152 tokens",
+		Template: "own", License: "apache-2.0", Notes: []string{"the weights are exact"},
+		Warnings: []string{"set template to chatml in the job's config"},
+		Files:    []api.ModelFile{{Name: "model.safetensors", Size: int64(len(data)), SHA256: hex.EncodeToString(sum[:])}},
+		Source:   from, Done: done,
 	}, nil
 }
 
@@ -87,7 +89,8 @@ func TestAModelIsImported(t *testing.T) {
 	if want := []string{"model.safetensors weights"}; !slices.Equal(mesh.uploads, want) {
 		t.Errorf("uploaded %q, want %q", mesh.uploads, want)
 	}
-	if len(mesh.manifests) != 1 || mesh.manifests[0].License != "apache-2.0" || mesh.manifests[0].Source != "" || mesh.manifests[0].Replace || len(mesh.manifests[0].Files) != 1 {
+	if len(mesh.manifests) != 1 || mesh.manifests[0].License != "apache-2.0" ||
+		mesh.manifests[0].Source != "" || mesh.manifests[0].Replace || len(mesh.manifests[0].Files) != 1 {
 		t.Errorf("manifests %+v", mesh.manifests)
 	}
 	if left, err := os.ReadDir(work); err != nil || len(left) > 0 {
@@ -113,17 +116,20 @@ func TestAStoredModelIsNotUploadedAgain(t *testing.T) {
 	mesh.models = append(mesh.models, api.Model{Name: "same", SHA256: model}, api.Model{Name: "other", SHA256: "00"})
 	mesh.stored = []string{file}
 	l := cmdline{t: t, mesh: mesh}
-	if r := l.run("model", "import", modelFile(t, "weights"), "--name", "same"); r.code != 0 || !strings.Contains(r.err, "nothing was uploaded") {
+	if r := l.run("model", "import", modelFile(t, "weights"), "--name", "same"); r.code != 0 ||
+		!strings.Contains(r.err, "nothing was uploaded") {
 		t.Errorf("%+v", r)
 	}
 	mesh.manifests = nil
-	if r := l.run("model", "import", modelFile(t, "weights"), "--name", "other"); r.code != app.ExitRefused || !strings.Contains(r.err, "--replace") {
+	if r := l.run("model", "import", modelFile(t, "weights"), "--name", "other"); r.code != app.ExitRefused ||
+		!strings.Contains(r.err, "--replace") {
 		t.Errorf("%+v", r)
 	}
 	if len(mesh.uploads) > 0 || len(mesh.manifests) > 0 {
 		t.Errorf("sent %q %+v", mesh.uploads, mesh.manifests)
 	}
-	if r := l.run("model", "import", modelFile(t, "weights"), "--name", "other", "--replace"); r.code != 0 || len(mesh.manifests) != 1 || !mesh.manifests[0].Replace {
+	if r := l.run("model", "import", modelFile(t, "weights"), "--name", "other", "--replace"); r.code != 0 ||
+		len(mesh.manifests) != 1 || !mesh.manifests[0].Replace {
 		t.Errorf("%+v", r)
 	}
 }
@@ -135,7 +141,8 @@ func TestASecondNameForAModelUploadsNothing(t *testing.T) {
 	mesh.models = append(mesh.models, api.Model{Name: "first", SHA256: model})
 	mesh.stored = []string{file}
 	r := cmdline{t: t, mesh: mesh}.run("model", "import", modelFile(t, "weights"), "--name", "second")
-	if r.code != 0 || !strings.Contains(r.err, "already has this model under the name first") || len(mesh.uploads) > 0 || len(mesh.manifests) != 1 || !strings.Contains(r.err, "--model second ") {
+	if r.code != 0 || !strings.Contains(r.err, "already has this model under the name first") ||
+		len(mesh.uploads) > 0 || len(mesh.manifests) != 1 || !strings.Contains(r.err, "--model second ") {
 		t.Errorf("%+v", r)
 	}
 }
@@ -149,7 +156,8 @@ func TestAnImportUploadsLostFilesAgain(t *testing.T) {
 		t.Errorf("%+v: sent %q", r, mesh.uploads)
 	}
 	mesh.lost = 100
-	if r := (cmdline{t: t, mesh: mesh}).run("model", "import", modelFile(t, "weights"), "--name", "small"); r.code == 0 || !strings.Contains(r.err, "upload it again") {
+	if r := (cmdline{t: t, mesh: mesh}).run("model", "import", modelFile(t, "weights"), "--name", "small"); r.code == 0 ||
+		!strings.Contains(r.err, "upload it again") {
 		t.Errorf("%+v", r)
 	}
 }
@@ -157,7 +165,8 @@ func TestAnImportUploadsLostFilesAgain(t *testing.T) {
 func TestADryRunNeedsNoMesh(t *testing.T) {
 	r := cmdline{t: t}.run("model", "import", modelFile(t, "weights"), "--dry-run", "--json")
 	var found app.Imported
-	if err := json.Unmarshal([]byte(r.out), &found); err != nil || r.code != 0 || found.Architecture != "LlamaForCausalLM" || len(found.Files) != 1 {
+	if err := json.Unmarshal([]byte(r.out), &found); err != nil || r.code != 0 ||
+		found.Architecture != "LlamaForCausalLM" || len(found.Files) != 1 {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
@@ -202,10 +211,12 @@ func TestErrorsOfImportsAreExplained(t *testing.T) {
 
 // A downloaded model is named after its source. The download is deleted after the upload.
 func TestAModelIsPulled(t *testing.T) {
-	for source, name := range map[string]string{"hf:Org/My-Model.v2@main": "my-model.v2", "hf:org/x/Sub.Q4_K_M.gguf": "sub.q4_k_m", "ollama:smollm2:135m": "smollm2-135m", "ollama:smollm2:latest": "smollm2"} {
+	for source, name := range map[string]string{"hf:Org/My-Model.v2@main": "my-model.v2",
+		"hf:org/x/Sub.Q4_K_M.gguf": "sub.q4_k_m", "ollama:smollm2:135m": "smollm2-135m", "ollama:smollm2:latest": "smollm2"} {
 		mesh, before := demoMesh(), fetchedDone
 		r := cmdline{t: t, mesh: mesh}.run("model", "pull", source)
-		if r.code != 0 || !strings.Contains(r.out, source+"@0123") || !strings.Contains(r.err, "--model "+name+" ") || !slices.Equal(mesh.uploads, []string{"model.safetensors from the hub"}) {
+		if r.code != 0 || !strings.Contains(r.out, source+"@0123") || !strings.Contains(r.err, "--model "+name+" ") ||
+			!slices.Equal(mesh.uploads, []string{"model.safetensors from the hub"}) {
 			t.Errorf("%s: %+v, %q", source, r, mesh.uploads)
 		}
 		if mesh.manifests[0].Source != source+"@0123" {
@@ -220,7 +231,8 @@ func TestAModelIsPulled(t *testing.T) {
 	if err := json.Unmarshal([]byte(r.out), &found); err != nil || found.Source != "hf:org/x@0123" {
 		t.Errorf("%+v, %v", r, err)
 	}
-	if r := (cmdline{t: t, mesh: demoMesh()}).run("model", "pull", "./folder"); r.code != app.ExitUsage || !strings.Contains(r.err, "hf:ORG/NAME") {
+	if r := (cmdline{t: t, mesh: demoMesh()}).run("model", "pull", "./folder"); r.code != app.ExitUsage ||
+		!strings.Contains(r.err, "hf:ORG/NAME") {
 		t.Errorf("%+v", r)
 	}
 }
@@ -238,7 +250,8 @@ func TestAModelInTheBucketIsPulled(t *testing.T) {
 		}
 	}
 	mesh.full = "m.gguf"
-	if r := (cmdline{t: t, mesh: mesh}).run("model", "pull", "s3:one"); r.code != app.ExitInternal || !strings.Contains(r.err, "download s3:one: ") || !strings.Contains(r.err, "--work-dir") {
+	if r := (cmdline{t: t, mesh: mesh}).run("model", "pull", "s3:one"); r.code != app.ExitInternal ||
+		!strings.Contains(r.err, "download s3:one: ") || !strings.Contains(r.err, "--work-dir") {
 		t.Errorf("%+v", r)
 	}
 	if r := (cmdline{t: t, mesh: mesh}).run("model", "pull", "s3:nothing"); r.code == 0 {

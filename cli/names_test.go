@@ -77,14 +77,17 @@ func TestAnAmbiguousNameListsTheCandidates(t *testing.T) {
 
 func TestASubmissionCanUseNames(t *testing.T) {
 	m := namesakes()
-	r := cmdline{t: t, mesh: m}.run("job", "submit", "--dataset", "small.csv", "--model", "smollm2-1", "--set", "training.init_adapter=support tickets")
+	r := cmdline{t: t, mesh: m}.run("job", "submit", "--dataset", "small.csv",
+		"--model", "smollm2-1", "--set", "training.init_adapter=support tickets")
 	if r.code != 0 {
 		t.Fatal(r.err)
 	}
-	if got := m.submitted[0]; got.DatasetID != "ds_00000000000000bb" || !sameJSON(t, string(got.Config), `{"model":"smollm2-135m","training":{"init_adapter":"`+jobID+`"}}`) {
+	if got := m.submitted[0]; got.DatasetID != "ds_00000000000000bb" ||
+		!sameJSON(t, string(got.Config), `{"model":"smollm2-135m","training":{"init_adapter":"`+jobID+`"}}`) {
 		t.Errorf("submitted %+v %s", got, got.Config)
 	}
-	if r := (cmdline{t: t, mesh: m}).run("job", "submit", "--dataset", "small.csv", "--model", "smol"); r.code != app.ExitUsage || !strings.Contains(r.err, "smollm2-360m") {
+	if r := (cmdline{t: t, mesh: m}).run("job", "submit", "--dataset", "small.csv", "--model", "smol"); r.code != app.ExitUsage ||
+		!strings.Contains(r.err, "smollm2-360m") {
 		t.Errorf("an ambiguous model: exit code %d, %s", r.code, r.err)
 	}
 }
@@ -117,7 +120,8 @@ func TestTwoJobsAreCompared(t *testing.T) {
 	golden(t, "job-diff.golden", r.out)
 	r = cmdline{t: t, mesh: m}.run("job", "diff", jobID, "01JDCK7", "--json")
 	var report api.Comparison
-	if err := json.Unmarshal([]byte(r.out), &report); err != nil || len(report.Jobs) != 2 || len(report.Settings) != 3 || len(report.Scores) != 3 || report.SameTest == nil || *report.SameTest {
+	if err := json.Unmarshal([]byte(r.out), &report); err != nil || len(report.Jobs) != 2 ||
+		len(report.Settings) != 3 || len(report.Scores) != 3 || report.SameTest == nil || *report.SameTest {
 		t.Errorf("%v: %s", err, r.out)
 	}
 }
@@ -126,12 +130,15 @@ func TestCancelingWaitsForTheCheckpoint(t *testing.T) {
 	cancelled := func() *fakeMesh {
 		m := demoMesh()
 		j := &m.jobs[0]
-		j.State, j.Stages[2] = api.JobCancelled, api.Stage{StageSpec: api.StageSpec{Name: "training", Kind: api.KindTraining}, State: api.StageCancelled, Attempt: 1, Fence: 7, Checkpoints: []api.Checkpoint{{Name: "step_42"}}}
-		m.attempts = []api.Attempt{{Fence: 3, State: api.AttemptCancelled, Stage: "training"}, {Fence: 7, State: api.AttemptCancelled, Stage: "training", NodeID: "node_5f0c2b9a7e31", StartedAt: &noon}}
+		j.State, j.Stages[2] = api.JobCancelled, api.Stage{StageSpec: api.StageSpec{Name: "training", Kind: api.KindTraining},
+			State: api.StageCancelled, Attempt: 1, Fence: 7, Checkpoints: []api.Checkpoint{{Name: "step_42"}}}
+		m.attempts = []api.Attempt{{Fence: 3, State: api.AttemptCancelled, Stage: "training"},
+			{Fence: 7, State: api.AttemptCancelled, Stage: "training", NodeID: "node_5f0c2b9a7e31", StartedAt: &noon}}
 		return m
 	}
 	r := cmdline{t: t, mesh: cancelled()}.run("job", "cancel", runningID)
-	for _, want := range []string{"training saves a checkpoint and stops", "would continue from checkpoint step_42", "tunemesh job resume " + runningID} {
+	for _, want := range []string{"training saves a checkpoint and stops",
+		"would continue from checkpoint step_42", "tunemesh job resume " + runningID} {
 		if r.code != 0 || !strings.Contains(r.err, want) {
 			t.Errorf("exit code %d, %q lacks %q", r.code, r.err, want)
 		}

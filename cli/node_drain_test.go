@@ -46,7 +46,8 @@ func TestDrainWaitsUntilTheNodeRunsNothing(t *testing.T) {
 			t.Errorf("%d %s %s", r.code, r.out, r.err)
 		}
 		const who = "node_5f0c2b9a7e31 (ws-anna) is draining: "
-		want := []string{who + "1 attempt still running", who + "2 attempts still running", "the mesh does not respond; retrying", who + "1 attempt still running"}
+		want := []string{who + "1 attempt still running", who + "2 attempts still running",
+			"the mesh does not respond; retrying", who + "1 attempt still running"}
 		if got := strings.Split(strings.TrimSpace(r.err), "\n"); !slices.Equal(got, want) {
 			t.Errorf("progress:\n%s", r.err)
 		}

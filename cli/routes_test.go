@@ -313,7 +313,8 @@ func auditLog(r *http.Request) any {
 	var log []api.AuditEntry
 	previous := ""
 	for i, e := range []api.AuditEvent{
-		{At: ago(time.Hour), TokenID: "token_anna", Name: "anna", Address: "192.0.2.7", Action: "submit-job", Object: "job/" + jobID, Result: "done"},
+		{At: ago(time.Hour), TokenID: "token_anna", Name: "anna", Address: "192.0.2.7",
+			Action: "submit-job", Object: "job/" + jobID, Result: "done"},
 		{At: ago(time.Minute), Address: "192.0.2.66", Action: "list-tokens", Result: "wrong token", Count: 7},
 		{At: ago(time.Second), TokenID: "token_bert", Name: "bert", Address: "192.0.2.8", Action: "delete-dataset",
 			Object: "dataset/" + someDataset, Result: "in use"},

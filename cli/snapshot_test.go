@@ -23,8 +23,9 @@ func emptySnapshot(t *testing.T) string {
 // savingMesh returns a mesh whose snapshot has these bytes.
 func savingMesh(saved string) *fakeMesh {
 	return &fakeMesh{own: routes{
-		"GET /api/v1/snapshot":          strings.NewReader(saved),
-		"POST /api/v1/snapshot/restore": api.RestorePreview{Tokens: []api.Token{{ID: "q7f3k2m5x4ab", Name: "anna", Role: api.RoleUser}}, Nodes: 2},
+		"GET /api/v1/snapshot": strings.NewReader(saved),
+		"POST /api/v1/snapshot/restore": api.RestorePreview{Tokens: []api.Token{{ID: "q7f3k2m5x4ab", Name: "anna", Role: api.RoleUser}},
+			Nodes: 2},
 	}}
 }
 
@@ -36,7 +37,8 @@ func TestARestoreAsksBeforeTokensBecomeValidAgain(t *testing.T) {
 		args     []string
 		restored bool
 	}{{"", nil, false}, {"n\n", nil, false}, {"y\n", nil, true}, {"", []string{"--yes"}, true}} {
-		r := cmdline{t: t, mesh: savingMesh(emptySnapshot(t)), stdin: strings.NewReader(c.answer)}.run(append([]string{"snapshot", "restore", path}, c.args...)...)
+		r := cmdline{t: t, mesh: savingMesh(emptySnapshot(t)), stdin: strings.NewReader(c.answer)}.run(
+			append([]string{"snapshot", "restore", path}, c.args...)...)
 		if restored := strings.Contains(r.out, "Restored"); restored != c.restored || restored != (r.code == 0) {
 			t.Errorf("answer %q, %v: exit code %d\n%s%s", c.answer, c.args, r.code, r.out, r.err)
 		}

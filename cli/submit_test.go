@@ -30,18 +30,23 @@ func TestFlagsOverrideTheConfigFile(t *testing.T) {
 		args []string
 		want string
 	}{
-		"nothing":           {nil, ``},
-		"numbers":           {[]string{"--set", "training.rank=16", "--set", "training.learning_rate=3e-4", "--set", "training.dropout=.5"}, `{"training":{"rank":16,"learning_rate":3e-4,"dropout":0.5}}`},
+		"nothing": {nil, ``},
+		"numbers": {[]string{"--set", "training.rank=16", "--set", "training.learning_rate=3e-4", "--set", "training.dropout=.5"},
+			`{"training":{"rank":16,"learning_rate":3e-4,"dropout":0.5}}`},
 		"bool and null":     {[]string{"--set", "export.skip_merged=true", "--set", "x=null"}, `{"export":{"skip_merged":true},"x":null}`},
 		"text":              {[]string{"--set", "instruction=Say which queue, a = b"}, `{"instruction":"Say which queue, a = b"}`},
 		"text like numbers": {[]string{"--set", "text_column=2024", "--set", "instruction=true"}, `{"text_column":"2024","instruction":"true"}`},
-		"list by commas":    {[]string{"--set", "training.target_modules=q_proj, v_proj", "--set", "export.gguf=q8_0"}, `{"training":{"target_modules":["q_proj","v_proj"]},"export":{"gguf":["q8_0"]}}`},
-		"JSON":              {[]string{"--set", `export.gguf=["f16","q8_0"]`, "--set", `dataset={"format":"tsv"}`, "--set", `x="5"`}, `{"export":{"gguf":["f16","q8_0"]},"dataset":{"format":"tsv"},"x":"5"}`},
-		"empty":             {[]string{"--set", "x="}, `{"x":""}`},
-		"no number":         {[]string{"--set", "x=1.2.3", "--set", "y=NaN", "--set", "z=0x10"}, `{"x":"1.2.3","y":"NaN","z":"0x10"}`},
-		"flags":             {[]string{"--task", "qa", "--text-column", "question", "--label-column", "answer", "--model", "m"}, `{"task":"qa","text_column":"question","label_column":"answer","model":"m"}`},
-		"file":              {[]string{"--config", base}, `{"task":"chat","training":{"rank":4,"epochs":2},"big":12345678901234567890}`},
-		"later wins":        {[]string{"--config", base, "--task", "qa", "--set", "training.rank=8", "--set", "training.rank=9"}, `{"task":"qa","training":{"rank":9,"epochs":2},"big":12345678901234567890}`},
+		"list by commas": {[]string{"--set", "training.target_modules=q_proj, v_proj", "--set", "export.gguf=q8_0"},
+			`{"training":{"target_modules":["q_proj","v_proj"]},"export":{"gguf":["q8_0"]}}`},
+		"JSON": {[]string{"--set", `export.gguf=["f16","q8_0"]`, "--set", `dataset={"format":"tsv"}`, "--set", `x="5"`},
+			`{"export":{"gguf":["f16","q8_0"]},"dataset":{"format":"tsv"},"x":"5"}`},
+		"empty":     {[]string{"--set", "x="}, `{"x":""}`},
+		"no number": {[]string{"--set", "x=1.2.3", "--set", "y=NaN", "--set", "z=0x10"}, `{"x":"1.2.3","y":"NaN","z":"0x10"}`},
+		"flags": {[]string{"--task", "qa", "--text-column", "question", "--label-column", "answer", "--model", "m"},
+			`{"task":"qa","text_column":"question","label_column":"answer","model":"m"}`},
+		"file": {[]string{"--config", base}, `{"task":"chat","training":{"rank":4,"epochs":2},"big":12345678901234567890}`},
+		"later wins": {[]string{"--config", base, "--task", "qa", "--set", "training.rank=8", "--set", "training.rank=9"},
+			`{"task":"qa","training":{"rank":9,"epochs":2},"big":12345678901234567890}`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := demoMesh()
@@ -96,17 +101,18 @@ func TestWrongSubmissionsAreRefusedBeforeAnythingIsSent(t *testing.T) {
 		"config cut":            {[]string{"--config", file(t, "c.json", `{"a":`)}, "is incomplete"},
 		"config twice":          {[]string{"--config", file(t, "c.json", "{}{}")}, "more than one"},
 		"config missing":        {[]string{"--config", filepath.Join(dir, "no.json")}, "does not exist"},
-		"pipeline cycle":        {[]string{"--pipeline", file(t, "p.json", `{"stages":[{"name":"dataset"},{"name":"validation"}],"edges":[{"from":"dataset","to":"validation"},{"from":"validation","to":"dataset"}]}`)}, "pipeline.edges: form a cycle: dataset -> validation -> dataset"},
-		"pipeline key":          {[]string{"--pipeline", file(t, "p.json", `{"nodes":[]}`)}, "unknown field"},
-		"pipeline type":         {[]string{"--pipeline", file(t, "p.json", `{"stages":"x"}`)}, "stages: unexpected string"},
-		"dataset missing":       {[]string{"--dataset", "tickets.csv"}, "tickets.csv is neither a file nor a dataset in the mesh"},
-		"setting as a flag":     {[]string{"--epochs", "3"}, "settings of the job are written as --set training.epochs=VALUE"},
-		"mistyped setting":      {[]string{"--set", "training.epoch=3"}, "training.epoch: is not a config field; did you mean training.epochs?"},
-		"invalid value":         {[]string{"--set", "training.rank=0"}, "training.rank: is 0"},
-		"dataset folder":        {[]string{"--dataset", dir}, "is a directory"},
-		"dataset empty":         {[]string{"--dataset", file(t, "e.csv", "")}, "is empty"},
-		"two stdins":            {[]string{"--dataset", "-", "--config", "-"}, "only one"},
-		"argument":              {[]string{"tickets.csv"}, "unexpected argument"},
+		"pipeline cycle": {[]string{"--pipeline", file(t, "p.json", `{"stages":[{"name":"dataset"},{"name":"validation"}],"edges":[{"from":"dataset","to":"validation"},{"from":"validation","to":"dataset"}]}`)},
+			"pipeline.edges: form a cycle: dataset -> validation -> dataset"},
+		"pipeline key":      {[]string{"--pipeline", file(t, "p.json", `{"nodes":[]}`)}, "unknown field"},
+		"pipeline type":     {[]string{"--pipeline", file(t, "p.json", `{"stages":"x"}`)}, "stages: unexpected string"},
+		"dataset missing":   {[]string{"--dataset", "tickets.csv"}, "tickets.csv is neither a file nor a dataset in the mesh"},
+		"setting as a flag": {[]string{"--epochs", "3"}, "settings of the job are written as --set training.epochs=VALUE"},
+		"mistyped setting":  {[]string{"--set", "training.epoch=3"}, "training.epoch: is not a config field; did you mean training.epochs?"},
+		"invalid value":     {[]string{"--set", "training.rank=0"}, "training.rank: is 0"},
+		"dataset folder":    {[]string{"--dataset", dir}, "is a directory"},
+		"dataset empty":     {[]string{"--dataset", file(t, "e.csv", "")}, "is empty"},
+		"two stdins":        {[]string{"--dataset", "-", "--config", "-"}, "only one"},
+		"argument":          {[]string{"tickets.csv"}, "unexpected argument"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := demoMesh()
@@ -128,13 +134,15 @@ func TestWrongSubmissionsAreRefusedBeforeAnythingIsSent(t *testing.T) {
 
 func TestAFileIsUploadedAndSubmitted(t *testing.T) {
 	m := demoMesh()
-	r := cmdline{t: t, mesh: m}.run("job", "submit", "--dataset", file(t, "t.csv", "text,label\na,b\n"), "--name", "nightly", "--priority", "5", "--label", "team=support", "--id", jobID,
+	r := cmdline{t: t, mesh: m}.run("job", "submit", "--dataset", file(t, "t.csv", "text,label\na,b\n"),
+		"--name", "nightly", "--priority", "5", "--label", "team=support", "--id", jobID,
 		"--pipeline", file(t, "p.json", `{"stages":[{"name":"dataset"},{"name":"mine","command":["sh","x.sh"]}],"edges":[{"from":"dataset","to":"mine"}]}`))
 	if r.code != 0 {
 		t.Fatalf("exit code %d: %s", r.code, r.err)
 	}
 	s := m.submitted[0]
-	if m.uploads[0] != "text,label\na,b\n" || s.DatasetID != "ds_00000000000000aa" || s.Name != "nightly" || s.Priority != 5 || s.Labels["team"] != "support" || s.ID != jobID || len(s.Pipeline.Stages) != 2 {
+	if m.uploads[0] != "text,label\na,b\n" || s.DatasetID != "ds_00000000000000aa" || s.Name != "nightly" ||
+		s.Priority != 5 || s.Labels["team"] != "support" || s.ID != jobID || len(s.Pipeline.Stages) != 2 {
 		t.Errorf("uploaded %q, submitted %+v", m.uploads, s)
 	}
 	if !strings.Contains(r.err, "Uploaded t.csv as ds_00000000000000aa") {
@@ -195,7 +203,8 @@ func TestUpload(t *testing.T) {
 	} {
 		m := demoMesh()
 		r := cmdline{t: t, mesh: m}.run(append([]string{"dataset", "upload"}, args...)...)
-		if r.code != app.ExitUsage || !strings.Contains(strings.Join(strings.Fields(r.err), " "), strings.TrimSuffix(name, " -n")) || len(m.uploads) > 0 {
+		if r.code != app.ExitUsage ||
+			!strings.Contains(strings.Join(strings.Fields(r.err), " "), strings.TrimSuffix(name, " -n")) || len(m.uploads) > 0 {
 			t.Errorf("%v: exit code %d, %q; want %q", args, r.code, r.err, name)
 		}
 	}
@@ -207,7 +216,8 @@ func FuzzSet(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, assignment string) {
 		m := &fakeMesh{}
-		r := cmdline{t: t, mesh: m, env: map[string]string{"TUNEMESH_SERVER": "http://mesh.test", "XDG_CONFIG_HOME": "/nonexistent"}}.run("job", "submit", "--dataset", someDataset, "--set="+assignment)
+		r := cmdline{t: t, mesh: m, env: map[string]string{"TUNEMESH_SERVER": "http://mesh.test", "XDG_CONFIG_HOME": "/nonexistent"}}.run("job",
+			"submit", "--dataset", someDataset, "--set="+assignment)
 		if r.code == 0 && !json.Valid(m.submitted[0].Config) {
 			t.Fatalf("--set %q makes %q", assignment, m.submitted[0].Config)
 		}

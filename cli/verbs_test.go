@@ -112,7 +112,8 @@ func TestColoredOutputHasTheSameText(t *testing.T) {
 		}
 		plain := cmdline{t: t, mesh: demoMesh(), screen: app.Screen{Terminal: true, Width: 100, Height: 40}}.run(args...)
 		narrow(t, name, plain.out, 100)
-		colored := cmdline{t: t, mesh: demoMesh(), screen: app.Screen{Terminal: true, Width: 100, Height: 40, Style: format.Style{On: true}}}.run(args...)
+		colored := cmdline{t: t, mesh: demoMesh(),
+			screen: app.Screen{Terminal: true, Width: 100, Height: 40, Style: format.Style{On: true}}}.run(args...)
 		if got := stripANSI(colored.out); got != plain.out {
 			t.Errorf("%s: without its colors the output is\n%s\nwant\n%s", name, got, plain.out)
 		}
@@ -153,9 +154,12 @@ func stripANSI(s string) string {
 func TestJSONOfEveryVerbDecodes(t *testing.T) {
 	t.Parallel()
 	shape := map[string]string{
-		"dataset-list": "[", "job-list": "[", "node-list": "[", "artifact-list": "[", "model-list": "[", "job-dead-letters": "[", "checkpoint-list": "[",
-		"job-delete": "{", "dataset-delete": "{", "model-delete": "{", "checkpoint-delete": "{", "gc": "{", "audit-list": "[", "audit-verify": "{", "gc-dry-run": "{",
-		"dataset-show": "{", "job-show-done": "{", "node-show": "{", "model-show": "{", "version": "{", "status": "{", "job-cancel": "{", "job-resume": "{", "job-submit": "{", "node-drain": "{",
+		"dataset-list": "[", "job-list": "[", "node-list": "[", "artifact-list": "[",
+		"model-list": "[", "job-dead-letters": "[", "checkpoint-list": "[",
+		"job-delete": "{", "dataset-delete": "{", "model-delete": "{", "checkpoint-delete": "{",
+		"gc": "{", "audit-list": "[", "audit-verify": "{", "gc-dry-run": "{",
+		"dataset-show": "{", "job-show-done": "{", "node-show": "{", "model-show": "{", "version": "{",
+		"status": "{", "job-cancel": "{", "job-resume": "{", "job-submit": "{", "node-drain": "{",
 		"job-logs": "{", "job-watch-done": "{", "job-watch-failed": "{",
 	}
 	for name, start := range shape {
@@ -188,7 +192,8 @@ func TestEmptyListsAreJSONArraysAndSentences(t *testing.T) {
 		if r := (cmdline{t: t, mesh: &fakeMesh{}}).run(append(lines[name], "--json")...); r.out != "[]\n" {
 			t.Errorf("%s --json of nothing is %q", name, r.out)
 		}
-		if r := (cmdline{t: t, mesh: &fakeMesh{}}).run(lines[name]...); !strings.HasSuffix(strings.TrimSpace(r.out), ".") && !strings.Contains(r.out, ": tunemesh") {
+		if r := (cmdline{t: t, mesh: &fakeMesh{}}).run(lines[name]...); !strings.HasSuffix(strings.TrimSpace(r.out), ".") &&
+			!strings.Contains(r.out, ": tunemesh") {
 			t.Errorf("%s of nothing is %q, want a sentence", name, r.out)
 		}
 	}

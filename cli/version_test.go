@@ -37,14 +37,16 @@ func TestALoginWorksForAllServersOfTheCluster(t *testing.T) {
 		{pinned, "http://other", ""}, // it cannot prove who it is
 		{"tm_id_secret", "https://other", ""},
 	} {
-		if err := app.SaveContext(filepath.Join(dir, "tunemesh", "context.json"), app.Context{Server: "https://first", Token: c.saved}); err != nil {
+		if err := app.SaveContext(filepath.Join(dir, "tunemesh", "context.json"),
+			app.Context{Server: "https://first", Token: c.saved}); err != nil {
 			t.Fatal(err)
 		}
 		var got app.Context
-		l := cmdline{t: t, env: map[string]string{"XDG_CONFIG_HOME": dir}, mesh: &fakeMesh{own: routes{"GET /api/v1/jobs": func(r *http.Request) any {
-			got.Server, got.Token = r.URL.Scheme+"://"+r.Host, strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
-			return []api.JobSummary{}
-		}}}}
+		l := cmdline{t: t, env: map[string]string{"XDG_CONFIG_HOME": dir},
+			mesh: &fakeMesh{own: routes{"GET /api/v1/jobs": func(r *http.Request) any {
+				got.Server, got.Token = r.URL.Scheme+"://"+r.Host, strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
+				return []api.JobSummary{}
+			}}}}
 		if r := l.run("job", "list", "--server", c.server); r.code != 0 || got.Token != c.want || got.Server != c.server {
 			t.Errorf("%s: exit code %d, the token %q was used for %s, want %q", c.server, r.code, got.Token, got.Server, c.want)
 		}

@@ -97,7 +97,8 @@ func TestWatchWaitsForServersThatGoAway(t *testing.T) {
 	if err != nil || job.State != api.JobSucceeded {
 		t.Fatalf("%v, %v", job.State, err)
 	}
-	if got := out.String(); strings.Count(got, "no server responds at http://mesh.test; retrying") != 1 || strings.Count(got, "the server is reachable again") != 1 {
+	if got := out.String(); strings.Count(got, "no server responds at http://mesh.test; retrying") != 1 ||
+		strings.Count(got, "the server is reachable again") != 1 {
 		t.Errorf("got:\n%s", got)
 	}
 }
@@ -152,7 +153,8 @@ func TestInterruptingWatchDoesNotStopTheJob(t *testing.T) {
 		return nil
 	}
 	r := cmdline{t: t, mesh: m, ctx: ctx}.run("job", "watch", jobID)
-	if r.code != app.ExitInterrupted || !strings.Contains(r.err, "The job is still running. Watch it again: tunemesh job watch "+jobID) || m.cancelled != "" {
+	if r.code != app.ExitInterrupted ||
+		!strings.Contains(r.err, "The job is still running. Watch it again: tunemesh job watch "+jobID) || m.cancelled != "" {
 		t.Errorf("exit code %d, %q", r.code, r.err)
 	}
 }
@@ -259,7 +261,8 @@ func TestLogs(t *testing.T) {
 	for _, c := range []struct {
 		args []string
 		want int
-	}{{nil, 18}, {[]string{"-f"}, 18}, {[]string{"--stage", "training"}, 16}, {[]string{"--level", "info"}, 6}, {[]string{"--level", "warn"}, 1}, {[]string{"--tail", "3"}, 3}, {[]string{"--tail", "3", "--json"}, 3}} {
+	}{{nil, 18}, {[]string{"-f"}, 18}, {[]string{"--stage", "training"}, 16}, {[]string{"--level", "info"}, 6},
+		{[]string{"--level", "warn"}, 1}, {[]string{"--tail", "3"}, 3}, {[]string{"--tail", "3", "--json"}, 3}} {
 		if got := run(c.args...); len(got) != c.want {
 			t.Errorf("%v: %d lines, want %d", c.args, len(got), c.want)
 		}

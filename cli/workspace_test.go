@@ -13,8 +13,9 @@ import (
 func vision() api.WorkspaceInfo {
 	return api.WorkspaceInfo{
 		Name: "vision", Role: api.MemberAdmin, CreatedAt: noon, Contents: api.WorkspaceContent{Jobs: 12, Datasets: 1},
-		Members: []api.MemberInfo{{Member: api.Member{UserID: "user_4f6k2m9qd7rx", Role: api.MemberEditor}, Name: "Anna", Email: "anna@example.org"}},
-		Quota:   api.Quota{RunningJobs: 4, GPUHours: 500}, Use: api.WorkspaceUse{RunningJobs: 2, GPUHours: 123.45, StorageBytes: 41_300_000_000},
+		Members: []api.MemberInfo{{Member: api.Member{UserID: "user_4f6k2m9qd7rx", Role: api.MemberEditor},
+			Name: "Anna", Email: "anna@example.org"}},
+		Quota: api.Quota{RunningJobs: 4, GPUHours: 500}, Use: api.WorkspaceUse{RunningJobs: 2, GPUHours: 123.45, StorageBytes: 41_300_000_000},
 	}
 }
 
@@ -32,7 +33,8 @@ func workspaceRoutes() routes {
 }
 
 func TestSizesOfAQuota(t *testing.T) {
-	for size, want := range map[string]string{"500GB": "500 GB", "1.5 TB": "1.5 TB", "2GiB": "2.1 GB", "0": "", "12": "12 B", "many": "invalid", "5XB": "invalid", "1,5TB": "invalid", "-1GB": "invalid", "": "invalid"} {
+	for size, want := range map[string]string{"500GB": "500 GB", "1.5 TB": "1.5 TB", "2GiB": "2.1 GB", "0": "",
+		"12": "12 B", "many": "invalid", "5XB": "invalid", "1,5TB": "invalid", "-1GB": "invalid", "": "invalid"} {
 		r := cmdline{t: t, mesh: demoMesh()}.run("workspace", "quota", "vision", "--storage", size)
 		switch {
 		case want == "invalid" && r.code != app.ExitUsage:

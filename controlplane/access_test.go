@@ -90,7 +90,8 @@ func loggedIn(t *testing.T, url string, admin *client.Client, bearer string) str
 	if err != nil {
 		t.Fatal(err)
 	}
-	approve, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url+"/api/v1/auth/device/"+code.UserCode, strings.NewReader(`{"approve":true}`))
+	approve, err := http.NewRequestWithContext(t.Context(), http.MethodPost,
+		url+"/api/v1/auth/device/"+code.UserCode, strings.NewReader(`{"approve":true}`))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +106,8 @@ func loggedIn(t *testing.T, url string, admin *client.Client, bearer string) str
 	if err != nil {
 		t.Fatal(err)
 	}
-	if status := (caller{name: "an admin", bearer: login.Token}).try(t, url, operation{method: http.MethodGet, path: "/api/v1/tokens"}); status != http.StatusOK {
+	if status := (caller{name: "an admin", bearer: login.Token}).try(t, url,
+		operation{method: http.MethodGet, path: "/api/v1/tokens"}); status != http.StatusOK {
 		t.Fatalf("a valid access token: status %d", status)
 	}
 	return login.Token
@@ -176,7 +178,8 @@ func enrolled(t *testing.T, url, join string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	reply, err := c.Enrol(t.Context(), id, api.EnrolRequest{Name: "n", PublicKey: public, Challenge: challenge.Challenge, Signature: ed25519.Sign(private, api.EnrolMessage(id, challenge.Challenge))})
+	reply, err := c.Enrol(t.Context(), id, api.EnrolRequest{Name: "n", PublicKey: public,
+		Challenge: challenge.Challenge, Signature: ed25519.Sign(private, api.EnrolMessage(id, challenge.Challenge))})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -194,7 +197,8 @@ func TestEveryRouteRefusesEveryoneWhoMayNotUseIt(t *testing.T) {
 	admin, done := user(t, s)
 	defer done()
 	defer http.DefaultClient.CloseIdleConnections()
-	if _, err := admin.SetClusterSettings(t.Context(), api.ClusterSettings{RateLimits: api.RateLimits{Requests: -1, Jobs: -1, AI: -1}}); err != nil {
+	if _, err := admin.SetClusterSettings(t.Context(),
+		api.ClusterSettings{RateLimits: api.RateLimits{Requests: -1, Jobs: -1, AI: -1}}); err != nil {
 		t.Fatal(err)
 	}
 	all, refusals := operations(t, s.URL()), 0

@@ -71,7 +71,8 @@ func TestTheNextLeaderContinuesTheBackups(t *testing.T) {
 
 	const every = 2 * time.Second
 	key, folder := backupKey(t), t.TempDir()
-	if _, err := admin.ChangeBackupSchedule(t.Context(), api.BackupScheduleChange{Every: new(every.String()), Recipients: key.Recipients(), Folder: &folder}); err != nil {
+	if _, err := admin.ChangeBackupSchedule(t.Context(),
+		api.BackupScheduleChange{Every: new(every.String()), Recipients: key.Recipients(), Folder: &folder}); err != nil {
 		t.Fatal(err)
 	}
 	count := func() int {
@@ -122,7 +123,8 @@ func TestAChangedBackupIsRefusedByName(t *testing.T) {
 	s := open(t, c)
 	admin, done := user(t, s)
 	key, folder := backupKey(t), t.TempDir()
-	if _, err := admin.ChangeBackupSchedule(t.Context(), api.BackupScheduleChange{Every: new("24h"), Recipients: key.Recipients(), Folder: &folder}); err != nil {
+	if _, err := admin.ChangeBackupSchedule(t.Context(),
+		api.BackupScheduleChange{Every: new("24h"), Recipients: key.Recipients(), Folder: &folder}); err != nil {
 		t.Fatal(err)
 	}
 	var b api.Backup
@@ -262,7 +264,8 @@ func TestTheStatusNamesAServerThatIsDown(t *testing.T) {
 	for _, a := range s.Attention {
 		problems = append(problems, a.Problem)
 	}
-	if all := strings.Join(problems, "\n"); !strings.Contains(all, "no leader") || !strings.Contains(all, "server second does not respond: connection refused") {
+	if all := strings.Join(problems, "\n"); !strings.Contains(all, "no leader") ||
+		!strings.Contains(all, "server second does not respond: connection refused") {
 		t.Errorf("needs attention:\n%s", all)
 	}
 }

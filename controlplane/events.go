@@ -89,7 +89,8 @@ func (s *Server) sweepEvents(ctx context.Context) {
 // archiver implements dispatch.Archiver.
 type archiver struct{ s *Server }
 
-func (a archiver) Archive(ctx context.Context, job string, recorded []api.EventArchive, transitions uint64, lines map[uint64]uint64, anyway bool) (*api.EventArchive, string, error) {
+func (a archiver) Archive(ctx context.Context, job string, recorded []api.EventArchive,
+	transitions uint64, lines map[uint64]uint64, anyway bool) (*api.EventArchive, string, error) {
 	return a.s.archive.Archive(ctx, job, recorded, archive.Want{Transitions: transitions, Lines: lines, Anyway: anyway})
 }
 

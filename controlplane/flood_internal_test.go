@@ -58,7 +58,8 @@ func TestAFloodOfSilentConnectionsStopsNeitherAgentsNorRaft(t *testing.T) {
 			}
 			defer silent.Close()
 		}
-		agent := &http.Client{Transport: &http.Transport{DialContext: memnet.DialContext, TLSClientConfig: identity.Dialing(), DisableKeepAlives: true}}
+		agent := &http.Client{Transport: &http.Transport{DialContext: memnet.DialContext,
+			TLSClientConfig: identity.Dialing(), DisableKeepAlives: true}}
 		for range 20 {
 			resp, err := agent.Get("https://" + l.Addr().String())
 			if err != nil {

@@ -22,7 +22,8 @@ func TestAServerDeletesJobsBeyondTheRetention(t *testing.T) {
 			t.Fatal(err)
 		}
 		for range 3 {
-			j, err := mesh.SubmitJob(t.Context(), api.JobSpec{DatasetID: d.ID, Pipeline: &api.Pipeline{Stages: []api.StageSpec{{Name: "own", Command: []string{"true"}}}}})
+			j, err := mesh.SubmitJob(t.Context(),
+				api.JobSpec{DatasetID: d.ID, Pipeline: &api.Pipeline{Stages: []api.StageSpec{{Name: "own", Command: []string{"true"}}}}})
 			if err == nil {
 				_, err = mesh.CancelJob(t.Context(), j.ID, "")
 			}

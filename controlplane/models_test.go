@@ -62,7 +62,9 @@ func importModel(t *testing.T, c *client.Client, name, weights string) api.Model
 	t.Helper()
 	uploadMissing(t, c, weights)
 	content, m := testModel(weights)
-	if err := c.ProveModel(t.Context(), name, &m, func(file string) (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(content[file])), nil }); err != nil {
+	if err := c.ProveModel(t.Context(), name, &m, func(file string) (io.ReadCloser, error) {
+		return io.NopCloser(strings.NewReader(content[file])), nil
+	}); err != nil {
 		t.Fatal(err)
 	}
 	made, err := c.CreateModel(t.Context(), name, m)
@@ -111,7 +113,8 @@ func TestANewReleaseReplacesOnlyItsOwnBundledModel(t *testing.T) {
 			t.Errorf("the same files with a new description: got %+v", m)
 		}
 	})
-	if found, _ := filepath.Glob(filepath.Join(c.Dir, "s3", "data", "models", "base", "tiny", first.SHA256[:12], "manifest.json")); len(found) != 1 {
+	if found, _ := filepath.Glob(filepath.Join(c.Dir, "s3", "data", "models",
+		"base", "tiny", first.SHA256[:12], "manifest.json")); len(found) != 1 {
 		t.Errorf("the model's manifest is not in the bucket: %v", found)
 	}
 	c.Models = bundled("two", 7, "mit")
@@ -156,7 +159,9 @@ func TestAServerDeletesFilesThatNoModelNeeds(t *testing.T) {
 	c.SweepInterval, c.SweepAge = 20*time.Millisecond, time.Nanosecond
 	withServer(t, c, func(mesh *client.Client) {
 		for _, weights := range []string{"unused", "never registered"} {
-			waitUntil(t, fmt.Sprintf("the weights %q are deleted", weights), func() bool { return missingFiles(t, mesh, weights) == "model.safetensors" })
+			waitUntil(t, fmt.Sprintf("the weights %q are deleted", weights), func() bool {
+				return missingFiles(t, mesh, weights) == "model.safetensors"
+			})
 		}
 		for _, weights := range []string{"used by a job", "used by another model", "used by the model"} {
 			if missing := missingFiles(t, mesh, weights); missing != "" {

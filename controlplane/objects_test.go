@@ -20,7 +20,8 @@ import (
 // keys.
 func startStore(t *testing.T, dir string) *artifacts.Embedded {
 	t.Helper()
-	e, err := artifacts.StartEmbedded(t.Context(), artifacts.EmbeddedConfig{Dir: dir, Command: s3test.Command(), Log: slog.New(slog.DiscardHandler)})
+	e, err := artifacts.StartEmbedded(t.Context(),
+		artifacts.EmbeddedConfig{Dir: dir, Command: s3test.Command(), Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +60,8 @@ func TestAServerStartsWithoutItsObjectStoreAndRecoversWhenItAnswers(t *testing.T
 	if err != nil {
 		t.Fatal(err)
 	}
-	job, err := mesh.SubmitJob(t.Context(), api.JobSpec{DatasetID: d.ID, Pipeline: &api.Pipeline{Stages: []api.StageSpec{{Name: "own", Command: []string{"true"}}}}})
+	job, err := mesh.SubmitJob(t.Context(),
+		api.JobSpec{DatasetID: d.ID, Pipeline: &api.Pipeline{Stages: []api.StageSpec{{Name: "own", Command: []string{"true"}}}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,13 +72,15 @@ func TestAServerStartsWithoutItsObjectStoreAndRecoversWhenItAnswers(t *testing.T
 	}
 
 	// The second bundled model is new, so it must be stored once the object store responds.
-	c.Models["second"] = controlplane.BundledModel{Files: fstest.MapFS{"config.json": {Data: []byte(`{"architectures":["Qwen3ForCausalLM"]}`)}}}
+	c.Models["second"] = controlplane.BundledModel{
+		Files: fstest.MapFS{"config.json": {Data: []byte(`{"architectures":["Qwen3ForCausalLM"]}`)}}}
 	second := open(t, c)
 	defer second.Close()
 	mesh, done = user(t, second)
 	defer done()
 	var problem *api.Problem
-	if err := mesh.Ready(t.Context()); !errors.As(err, &problem) || problem.Status != http.StatusServiceUnavailable || !strings.Contains(problem.Detail, "object store") {
+	if err := mesh.Ready(t.Context()); !errors.As(err, &problem) ||
+		problem.Status != http.StatusServiceUnavailable || !strings.Contains(problem.Detail, "object store") {
 		t.Errorf("readiness without the object store: got %v, want 503 that names the object store", err)
 	}
 	if _, err := mesh.CreateToken(t.Context(), api.TokenRequest{Name: "one", Role: api.RoleUser}); err != nil {

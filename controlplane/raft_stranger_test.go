@@ -38,7 +38,8 @@ func TestRaftAcceptsNoEntriesFromStrangers(t *testing.T) {
 	const term = 1000
 	appendEntries := func(commit uint64, entries ...*raft.Log) (uint64, error) {
 		var reply raft.AppendEntriesResponse
-		err := stranger.AppendEntries("s", raft.ServerAddress(c.RaftAddr), &raft.AppendEntriesRequest{RPCHeader: header, Term: term, Entries: entries, LeaderCommitIndex: commit}, &reply)
+		err := stranger.AppendEntries("s", raft.ServerAddress(c.RaftAddr),
+			&raft.AppendEntriesRequest{RPCHeader: header, Term: term, Entries: entries, LeaderCommitIndex: commit}, &reply)
 		return reply.LastLog, err
 	}
 	last, err := appendEntries(0)

@@ -40,7 +40,8 @@ func TestAReadReplicaKnowsWhoHasAccess(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return client.New(client.Config{Servers: []string{replica.URL()}, Token: made.Token, HTTP: &http.Client{Transport: transport}, Retries: -1}), made
+		return client.New(client.Config{Servers: []string{replica.URL()},
+			Token: made.Token, HTTP: &http.Client{Transport: transport}, Retries: -1}), made
 	}
 	for range 20 {
 		at, token := reader()

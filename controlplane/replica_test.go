@@ -78,7 +78,8 @@ func TestAReadReplicaServesWithoutAVote(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	reader := client.New(client.Config{Servers: []string{replica.URL()}, Token: user.Token, HTTP: &http.Client{Transport: transport}, Retries: -1})
+	reader := client.New(client.Config{Servers: []string{replica.URL()},
+		Token: user.Token, HTTP: &http.Client{Transport: transport}, Retries: -1})
 	if _, err := reader.Datasets(t.Context()); err != nil {
 		t.Errorf("a new token does not work at once: %v", err)
 	}

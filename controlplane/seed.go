@@ -81,7 +81,8 @@ func describeModel(name string, bundled BundledModel) (api.Model, error) {
 		sum := sha256.Sum256(data)
 		f := api.ModelFile{Name: path, Size: int64(len(data)), SHA256: hex.EncodeToString(sum[:])}
 		listed = append(listed, f)
-		m.Files = append(m.Files, api.Artifact{Name: f.Name, Bucket: api.BucketModels, Key: artifacts.BlobKey(f.SHA256), Size: f.Size, SHA256: f.SHA256})
+		m.Files = append(m.Files,
+			api.Artifact{Name: f.Name, Bucket: api.BucketModels, Key: artifacts.BlobKey(f.SHA256), Size: f.Size, SHA256: f.SHA256})
 		if path == "config.json" {
 			var c struct{ Architectures []string }
 			if err := json.Unmarshal(data, &c); err != nil {

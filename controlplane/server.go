@@ -202,8 +202,10 @@ func (s *Server) openRaft() (err error) {
 
 func (s *Server) openRest() (err error) {
 	config := rest.Config{
-		Raft: s.raft, Store: s.raft.Store(), Snapshots: s.raft, Clock: clock(), Dispatch: s.dispatch, Events: s.archive, Objects: s.objects, Cluster: s.cluster, Garbage: s.garbage, Backups: s.backups, Audit: s.audit,
-		Registry: s.registry, Prepared: s.prepared.Load, DefaultModel: s.config.DefaultModel, Version: s.config.Version, Gossip: s.gossipPeers, Reader: s.config.Reader,
+		Raft: s.raft, Store: s.raft.Store(), Snapshots: s.raft, Clock: clock(), Dispatch: s.dispatch, Events: s.archive,
+		Objects: s.objects, Cluster: s.cluster, Garbage: s.garbage, Backups: s.backups, Audit: s.audit,
+		Registry: s.registry, Prepared: s.prepared.Load, DefaultModel: s.config.DefaultModel,
+		Version: s.config.Version, Gossip: s.gossipPeers, Reader: s.config.Reader,
 		RateLimits: true, ForwardKey: forwardKey(s.creds.peer),
 		PublicMetrics: s.config.PublicMetrics,
 		Log:           s.log("rest"),

@@ -40,7 +40,8 @@ func config(t *testing.T, dir string) controlplane.Config {
 	return controlplane.Config{
 		Dir: dir, HTTPAddr: "127.0.0.1:0", RaftAddr: fmt.Sprintf("127.0.0.1:%d", freeport.Reserve(t)), GossipAddr: "127.0.0.1:0",
 		Bootstrap: true, PlainHTTP: true,
-		S3Child: s3test.Command(), Models: map[string]controlplane.BundledModel{"tiny": {Files: tinyModel, Parameters: 7, License: "mit"}}, DefaultModel: "tiny",
+		S3Child: s3test.Command(),
+		Models:  map[string]controlplane.BundledModel{"tiny": {Files: tinyModel, Parameters: 7, License: "mit"}}, DefaultModel: "tiny",
 		Log:   slog.New(slog.NewTextHandler(io.Discard, nil)),
 		Fatal: func(err error) { t.Errorf("the server called Fatal: %v", err) },
 	}
@@ -64,7 +65,8 @@ func user(t *testing.T, s *controlplane.Server) (*client.Client, func()) {
 		t.Fatal(err)
 	}
 	transport := &http.Transport{}
-	return client.New(client.Config{Servers: []string{s.URL()}, Token: token, HTTP: &http.Client{Transport: transport}}), transport.CloseIdleConnections
+	return client.New(client.Config{Servers: []string{s.URL()}, Token: token, HTTP: &http.Client{Transport: transport}}),
+		transport.CloseIdleConnections
 }
 
 // A new server creates tokens and the base model. After a restart, they are still there, and so are
@@ -75,7 +77,8 @@ func TestAServerKeepsItsStateAcrossARestart(t *testing.T) {
 	s := open(t, c)
 	admin, done := user(t, s)
 	models, err := admin.Models(t.Context())
-	if err != nil || len(models) != 1 || models[0].Name != "tiny" || models[0].Architecture != "LlamaForCausalLM" || len(models[0].Files) != 2 {
+	if err != nil || len(models) != 1 || models[0].Name != "tiny" ||
+		models[0].Architecture != "LlamaForCausalLM" || len(models[0].Files) != 2 {
 		t.Fatalf("models: %+v %v", models, err)
 	}
 	data := "text,label\nhello,a\n"

@@ -197,11 +197,13 @@ func TestTheObjectStoreOfAClusterCanBeChanged(t *testing.T) {
 	c.OnStoresChanged = func() { changed <- struct{}{} }
 	s := open(t, c)
 	admin, done := user(t, s)
-	if _, err := admin.ChangeStores(t.Context(), api.StoresChange{S3: &api.ObjectStore{Endpoint: "127.0.0.1:1", AccessKey: "a", SecretKey: "b"}}); err == nil || !strings.Contains(err.Error(), "127.0.0.1:1") {
+	if _, err := admin.ChangeStores(t.Context(), api.StoresChange{S3: &api.ObjectStore{Endpoint: "127.0.0.1:1",
+		AccessKey: "a", SecretKey: "b"}}); err == nil || !strings.Contains(err.Error(), "127.0.0.1:1") {
 		t.Errorf("an object store that does not respond: got %v, want an error that names it", err)
 	}
 	to := store.Config()
-	got, err := admin.ChangeStores(t.Context(), api.StoresChange{S3: &api.ObjectStore{Endpoint: to.Endpoint, AccessKey: to.AccessKey, SecretKey: to.SecretKey}})
+	got, err := admin.ChangeStores(t.Context(),
+		api.StoresChange{S3: &api.ObjectStore{Endpoint: to.Endpoint, AccessKey: to.AccessKey, SecretKey: to.SecretKey}})
 	if err != nil || got.S3.Endpoint != to.Endpoint || got.S3.SecretKey != "" {
 		t.Fatalf("got %+v %v, want the new endpoint without its keys", got, err)
 	}

@@ -250,7 +250,8 @@ func endStages(c nodeagent.Config) {
 }
 
 func builtin(fence uint64, cfg string) api.Assignment {
-	return api.Assignment{Fence: fence, JobID: "01JOB", Attempt: 1, Stage: api.StageSpec{Name: "training", Kind: "training"}, Config: json.RawMessage(cfg)}
+	return api.Assignment{Fence: fence, JobID: "01JOB", Attempt: 1,
+		Stage: api.StageSpec{Name: "training", Kind: "training"}, Config: json.RawMessage(cfg)}
 }
 
 // gate returns the path of a file that a stage waits for, and a function that creates it. A stage is a
@@ -265,7 +266,8 @@ func gate(t *testing.T) (path string, open func()) {
 }
 
 func shell(fence uint64, script string) api.Assignment {
-	return api.Assignment{Fence: fence, JobID: "01JOB", Attempt: 1, Stage: api.StageSpec{Name: "own", Kind: api.KindCustom, Command: []string{"sh", "-c", script}}}
+	return api.Assignment{Fence: fence, JobID: "01JOB", Attempt: 1,
+		Stage: api.StageSpec{Name: "own", Kind: api.KindCustom, Command: []string{"sh", "-c", script}}}
 }
 
 const succeed = `printf '{"status":"success","output":{"ok":true}}' > "$TUNEMESH_RESULT"`
@@ -325,7 +327,8 @@ func TestAStageRunsAndDeliversItsResults(t *testing.T) {
 	p.assign(as)
 	run(t, p, config(dir))
 	report := p.ended(41)
-	if report.State != api.AttemptSucceeded || report.Error != nil || report.Metrics["lines"] != 30 || string(report.Output) != `{"began_at":0,"gomaxprocs":"2"}` {
+	if report.State != api.AttemptSucceeded || report.Error != nil ||
+		report.Metrics["lines"] != 30 || string(report.Output) != `{"began_at":0,"gomaxprocs":"2"}` {
 		t.Errorf("report %+v %s", report, report.Output)
 	}
 	var names []string
@@ -344,7 +347,8 @@ func TestAStageRunsAndDeliversItsResults(t *testing.T) {
 	if got := p.messages(41); !slices.Equal(got, counted(1, 30)) {
 		t.Errorf("events %q", got)
 	}
-	if ev := p.events[41][0]; ev.JobID != "01JOB" || ev.Stage != "training" || ev.Fence != 41 || ev.Attempt != 1 || ev.Agent != "TestAgent" || !strings.HasPrefix(ev.NodeID, "node_") {
+	if ev := p.events[41][0]; ev.JobID != "01JOB" || ev.Stage != "training" || ev.Fence != 41 ||
+		ev.Attempt != 1 || ev.Agent != "TestAgent" || !strings.HasPrefix(ev.NodeID, "node_") {
 		t.Errorf("event %+v", ev)
 	}
 	if first := p.reports[41][0]; first.State != api.AttemptRunning {
@@ -363,14 +367,16 @@ func TestOnlyTheExportStageGetsTheCheckCommand(t *testing.T) {
 	tell := fmt.Sprintf(`{"tell":%q}`, contract.EnvExportJudge)
 	export := builtin(71, tell)
 	export.Stage = api.StageSpec{Name: "to_gguf", Kind: "export"}
-	own := shell(73, `printf '{"status":"success","output":{"%s":"%s"}}' `+contract.EnvExportJudge+` "$`+contract.EnvExportJudge+`" > "$TUNEMESH_RESULT"`)
+	own := shell(73, `printf '{"status":"success","output":{"%s":"%s"}}' `+
+		contract.EnvExportJudge+` "$`+contract.EnvExportJudge+`" > "$TUNEMESH_RESULT"`)
 	own.Stage.Name = "export"
 	for _, as := range []api.Assignment{export, builtin(72, tell), own} {
 		p.assign(as)
 	}
 	run(t, p, config(dir))
 	for fence, want := range map[uint64]string{71: "node check.mjs", 72: "", 73: ""} {
-		if report := p.ended(fence); report.State != api.AttemptSucceeded || string(report.Output) != fmt.Sprintf(`{%q:%q}`, contract.EnvExportJudge, want) {
+		if report := p.ended(fence); report.State != api.AttemptSucceeded ||
+			string(report.Output) != fmt.Sprintf(`{%q:%q}`, contract.EnvExportJudge, want) {
 			t.Errorf("attempt %d: %s with %s, want %q", fence, report.State, report.Output, want)
 		}
 	}
@@ -445,7 +451,8 @@ func TestFailuresHaveTheRightClass(t *testing.T) {
 	run(t, p, config(dir))
 	for fence, c := range cases {
 		r := p.ended(fence)
-		if r.State != api.AttemptFailed || r.Error == nil || r.Error.Class != c.class || r.Error.Code != c.code || !strings.Contains(r.Error.Message, c.text) {
+		if r.State != api.AttemptFailed || r.Error == nil || r.Error.Class != c.class ||
+			r.Error.Code != c.code || !strings.Contains(r.Error.Message, c.text) {
 			t.Errorf("attempt %d: %+v %+v, want %s %s %q", fence, r, r.Error, c.class, c.code, c.text)
 		} else if want := contract.Class(c.class).Retryable(); r.Error.Retryable != want {
 			t.Errorf("attempt %d: retryable %v", fence, r.Error.Retryable)
@@ -804,7 +811,8 @@ func TestANodeThatTheServerDoesNotKnowRegistersAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r := p.regs[0]; string(r.PublicKey) != string(id.Public()) || r.Name != "test" || r.Protocol != api.ProtocolVersion || r.Digest == "" || r.Capability.Launchers[0] != "local" {
+	if r := p.regs[0]; string(r.PublicKey) != string(id.Public()) || r.Name != "test" ||
+		r.Protocol != api.ProtocolVersion || r.Digest == "" || r.Capability.Launchers[0] != "local" {
 		t.Errorf("registration %+v", r)
 	}
 }

@@ -68,7 +68,8 @@ func (s *site) run() (end func()) {
 	if data, err := os.ReadFile(filepath.Join(s.c.Dir, "address")); err == nil {
 		listen = string(data) // workers know the agent by its address
 	}
-	l, err := remote.Open(remote.Config{Dir: filepath.Join(s.c.Dir, "remote"), Listen: listen, LostAfter: 3 * time.Second, Logger: s.c.Logger}, s.backend)
+	l, err := remote.Open(remote.Config{Dir: filepath.Join(s.c.Dir, "remote"),
+		Listen: listen, LostAfter: 3 * time.Second, Logger: s.c.Logger}, s.backend)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -144,7 +145,8 @@ printf '{"status":"success","output":{"ok":true},"artifacts":{"copy":"sub/copy"}
 	s.p.assign(as)
 	s.run()
 	rep := s.p.ended(101)
-	if rep.State != api.AttemptSucceeded || string(rep.Output) != `{"ok":true}` || len(rep.Artifacts) != 1 || s.p.object(rep.Artifacts[0].Key) != text {
+	if rep.State != api.AttemptSucceeded || string(rep.Output) != `{"ok":true}` ||
+		len(rep.Artifacts) != 1 || s.p.object(rep.Artifacts[0].Key) != text {
 		t.Errorf("report = %+v %+v", rep, rep.Error)
 	}
 	if got := s.lines(101); !slices.Equal(got, []string{"to stderr"}) {

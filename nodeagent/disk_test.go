@@ -91,7 +91,8 @@ func TestAFullDiskIsReportedAndSurvived(t *testing.T) {
 	p.assign(builtin(64, `{"lines":40,"every":10,"pause_ms":5,"weights":2000000,"best":"step_10"}`))
 	run(t, p, c)
 	r := p.ended(64)
-	if r.State != api.AttemptFailed || r.Error.Code != api.CodeDiskFull || !r.Error.KeepsTries() || !r.Error.Retryable || r.Error.DiskBytes < 2_000_000 || r.Error.Hint == "" {
+	if r.State != api.AttemptFailed || r.Error.Code != api.CodeDiskFull || !r.Error.KeepsTries() ||
+		!r.Error.Retryable || r.Error.DiskBytes < 2_000_000 || r.Error.Hint == "" {
 		t.Fatalf("%+v, %+v", r, r.Error)
 	}
 	if err := os.Remove(ballast); err != nil {

@@ -65,7 +65,8 @@ type plane struct {
 func newPlane(t *testing.T) *plane {
 	p := &plane{
 		t: t, changed: make(chan struct{}), index: 10, set: map[uint64]api.Assignment{}, stale: map[uint64]bool{}, cancelled: map[uint64]bool{},
-		events: map[uint64][]api.Event{}, reports: map[uint64][]api.AttemptReport{}, checkpoints: map[uint64][]api.CheckpointReport{}, objects: map[string][]byte{},
+		events: map[uint64][]api.Event{}, reports: map[uint64][]api.AttemptReport{},
+		checkpoints: map[uint64][]api.CheckpointReport{}, objects: map[string][]byte{},
 		asked: make(chan api.ServingRequest), answers: map[string]string{},
 	}
 	p.store = httptest.NewServer(http.HandlerFunc(p.serveObject))
@@ -233,7 +234,8 @@ func (p *plane) RequestUploads(_ context.Context, fence uint64, r api.UploadRequ
 	var out api.UploadReply
 	for _, f := range r.Files {
 		key := fmt.Sprintf("%d/%s/%s", fence, r.Checkpoint, f.Name)
-		out.Files = append(out.Files, api.Artifact{Name: f.Name, Bucket: f.Place, Key: key, Size: f.Size, SHA256: f.SHA256, URL: p.store.URL + "/" + key})
+		out.Files = append(out.Files,
+			api.Artifact{Name: f.Name, Bucket: f.Place, Key: key, Size: f.Size, SHA256: f.SHA256, URL: p.store.URL + "/" + key})
 	}
 	return out, nil
 }
@@ -290,7 +292,8 @@ func (p *plane) Multipart(_ context.Context, fence uint64, step api.MultipartSte
 		return api.Multipart{}, err
 	}
 	key := fmt.Sprintf("%d/%s/%s", fence, r.Checkpoint, r.File.Name)
-	m := api.Multipart{UploadID: r.UploadID, File: api.Artifact{Name: r.File.Name, Bucket: r.File.Place, Key: key, Size: r.File.Size, SHA256: r.File.SHA256}}
+	m := api.Multipart{UploadID: r.UploadID,
+		File: api.Artifact{Name: r.File.Name, Bucket: r.File.Place, Key: key, Size: r.File.Size, SHA256: r.File.SHA256}}
 	u := p.uploads[r.UploadID]
 	notStored := &api.Problem{Type: api.ProblemNotStored, Title: "upload incomplete", Status: http.StatusUnprocessableEntity}
 	switch step {

@@ -31,7 +31,8 @@ type Figures struct {
 
 // Figures returns the agent's current metrics.
 func (a *Agent) Figures() Figures {
-	f := Figures{NodeID: a.id.NodeID, Load: a.sampler.load(), Running: map[string]int{}, HeartbeatAge: a.lease.age(), SpoolLimit: a.cfg.SpoolBytes, Cache: a.cache.Stats(), UploadBytes: a.toUpload.Load()}
+	f := Figures{NodeID: a.id.NodeID, Load: a.sampler.load(), Running: map[string]int{}, HeartbeatAge: a.lease.age(),
+		SpoolLimit: a.cfg.SpoolBytes, Cache: a.cache.Stats(), UploadBytes: a.toUpload.Load()}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, r := range a.runners {

@@ -70,12 +70,14 @@ func findIsolation(ctx context.Context, c Config, l launcher.Launcher) isolation
 	if version > 0 {
 		err := try(ctx, c, tester, sandbox.Limits{Landlock: true})
 		if err == nil {
-			found := isolation{landlock: true, limits: true, report: api.Isolation{Level: api.IsolationFull, Detail: "each stage can open only its own files and signal only its own processes"}}
+			found := isolation{landlock: true, limits: true,
+				report: api.Isolation{Level: api.IsolationFull, Detail: "each stage can open only its own files and signal only its own processes"}}
 			if version < sandbox.SignalVersion {
 				found.report = api.Isolation{Level: api.IsolationPartial, Detail: "each stage can open only its own files, but can stop other processes of the agent's user; Linux 6.12 prevents that, or an agent that runs as root"}
 			}
 			if noUser != "" {
-				found.report = api.Isolation{Level: api.IsolationPartial, Detail: "each stage can open only its own files, but has the agent's user id: " + noUser}
+				found.report = api.Isolation{Level: api.IsolationPartial,
+					Detail: "each stage can open only its own files, but has the agent's user id: " + noUser}
 			}
 			return found
 		}
@@ -157,7 +159,8 @@ func (a *Agent) freeUser(as api.Assignment) int {
 		return 0
 	}
 	if why := engineClosed(a.cfg.Dir, as.Devices.Engine); why != nil && a.isolation.landlock {
-		a.cfg.Logger.Warn("a stage runs as the agent's user, because others cannot reach its engine: install it with tunemesh engine install --data-dir", "job", as.JobID, "stage", as.Stage.Name, "reason", why, "dir", a.cfg.Dir)
+		a.cfg.Logger.Warn("a stage runs as the agent's user, because others cannot reach its engine: install it with tunemesh engine install --data-dir",
+			"job", as.JobID, "stage", as.Stage.Name, "reason", why, "dir", a.cfg.Dir)
 		return 0
 	}
 	busy := sandbox.BusyUsers()

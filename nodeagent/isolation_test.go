@@ -76,15 +76,20 @@ func TestAStageReachesNothingButItsOwnAttempt(t *testing.T) {
 			defer endStages(config(filepath.Join(x.dir, "agent")))
 			shim, other := processes(t, filepath.Join(x.dir, "agent"), 51)
 
-			x.write("controlplane/admin.token", "controlplane/cluster.secret", "controlplane/s3/identity.json", "home/.config/tunemesh/contexts.json")
+			x.write("controlplane/admin.token", "controlplane/cluster.secret",
+				"controlplane/s3/identity.json", "home/.config/tunemesh/contexts.json")
 			attempt := filepath.Join(x.dir, "agent", "attempts", "51")
 			secrets := []string{
-				x.path("controlplane/admin.token"), x.path("controlplane/cluster.secret"), x.path("controlplane/s3/identity.json"), x.path("home/.config/tunemesh/contexts.json"),
-				x.path("agent/node.key"), filepath.Join(attempt, "record.json"), filepath.Join(attempt, "input.json"), filepath.Join(attempt, "events.log"),
+				x.path("controlplane/admin.token"), x.path("controlplane/cluster.secret"),
+				x.path("controlplane/s3/identity.json"), x.path("home/.config/tunemesh/contexts.json"),
+				x.path("agent/node.key"), filepath.Join(attempt, "record.json"),
+				filepath.Join(attempt, "input.json"), filepath.Join(attempt, "events.log"),
 				filepath.Join(attempt, "scratch", "notes"), filepath.Join(attempt, "out", "notes"), "../record.json", "../launch/launch.json",
 			}
-			folders := []string{x.path("controlplane"), x.path("agent"), x.path("agent/cache"), x.path("agent/jobs/01OTHER/checkpoints/own"), attempt, filepath.Join(attempt, "scratch"), "..", "../launch"}
-			as := shell(52, fmt.Sprintf(intruder, strings.Join(secrets, " "), strings.Join(folders, " "), fmt.Sprint(agent.Process.Pid, server.Process.Pid, other, shim)))
+			folders := []string{x.path("controlplane"), x.path("agent"), x.path("agent/cache"),
+				x.path("agent/jobs/01OTHER/checkpoints/own"), attempt, filepath.Join(attempt, "scratch"), "..", "../launch"}
+			as := shell(52, fmt.Sprintf(intruder, strings.Join(secrets, " "),
+				strings.Join(folders, " "), fmt.Sprint(agent.Process.Pid, server.Process.Pid, other, shim)))
 			file.Name = "data.csv"
 			as.Inputs = []api.StageArtifact{{Stage: "source", Artifact: file}}
 			if c.level == api.IsolationOff { // the intruder kills the agent
@@ -94,7 +99,8 @@ func TestAStageReachesNothingButItsOwnAttempt(t *testing.T) {
 			report := p.ended(52)
 			got := p.messages(52)
 			tried := slices.Index(got, "TRIED")
-			if tried < 0 || report.State != api.AttemptSucceeded || len(report.Artifacts) != 1 || !slices.Equal(got[tried+1:], []string{"a,b", "1"}) && c.level != api.IsolationOff {
+			if tried < 0 || report.State != api.AttemptSucceeded || len(report.Artifacts) != 1 ||
+				!slices.Equal(got[tried+1:], []string{"a,b", "1"}) && c.level != api.IsolationOff {
 				t.Fatalf("the stage cannot do its own work: %+v %+v, it printed %q", report, report.Error, got)
 			}
 			if reached := tried > 0; reached != (c.level == api.IsolationOff) {
@@ -221,7 +227,8 @@ func (x *host) start(program string, args ...string) *exec.Cmd {
 		cmd.SysProcAttr.Credential = &syscall.Credential{Uid: x.user, Gid: x.user}
 	}
 	if slices.Contains(env, "TEST_CAPABILITIES=1") { // those of the Ansible role
-		cmd.SysProcAttr.AmbientCaps = []uintptr{unix.CAP_SETUID, unix.CAP_SETGID, unix.CAP_CHOWN, unix.CAP_FOWNER, unix.CAP_DAC_OVERRIDE, unix.CAP_KILL}
+		cmd.SysProcAttr.AmbientCaps = []uintptr{unix.CAP_SETUID, unix.CAP_SETGID,
+			unix.CAP_CHOWN, unix.CAP_FOWNER, unix.CAP_DAC_OVERRIDE, unix.CAP_KILL}
 	}
 	x.must(cmd.Start())
 	x.t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })

@@ -76,7 +76,8 @@ func (r *runner) beginSpool(root string) error {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return err
 	}
-	data, err := json.Marshal(keptSpool{Job: r.as.JobID, Stage: r.as.Stage.Name, Attempt: r.as.Attempt, Fence: r.as.Fence, At: time.Now().UTC()})
+	data, err := json.Marshal(keptSpool{Job: r.as.JobID, Stage: r.as.Stage.Name,
+		Attempt: r.as.Attempt, Fence: r.as.Fence, At: time.Now().UTC()})
 	if err == nil {
 		err = atomicfile.WriteFile(filepath.Join(dir, "spool.json"), data, 0o600)
 	}

@@ -95,7 +95,8 @@ func TestLinesDroppedFromAFullSpoolAreReportedAsOneGap(t *testing.T) {
 	c.SpoolBytes = 100_000
 	flag := filepath.Join(t.TempDir(), "go")
 	c.StageWrite = []string{filepath.Dir(flag)}
-	p.assign(shell(43, `echo "line 1"; while [ ! -e `+flag+` ]; do sleep 0.05; done; i=2; while [ $i -le 5000 ]; do echo "line $i .................................................."; i=$((i+1)); done; touch `+flag+`.done; `+succeed))
+	p.assign(shell(43,
+		`echo "line 1"; while [ ! -e `+flag+` ]; do sleep 0.05; done; i=2; while [ $i -le 5000 ]; do echo "line $i .................................................."; i=$((i+1)); done; touch `+flag+`.done; `+succeed))
 	run(t, p, c)
 	p.until("the first line is there", p.holds(43, 1))
 	p.setDown(true)
@@ -118,7 +119,8 @@ func TestLinesDroppedFromAFullSpoolAreReportedAsOneGap(t *testing.T) {
 	for _, e := range p.events[43] {
 		if g := e.Gap; g != nil {
 			gaps++
-			if g.From != next || e.ErrorCode != spool.CodeLinesDropped || !strings.Contains(e.Message, fmt.Sprintf("lines %d to %d", g.From, g.To)) || g.Bytes < int64(g.Count())*50 {
+			if g.From != next || e.ErrorCode != spool.CodeLinesDropped ||
+				!strings.Contains(e.Message, fmt.Sprintf("lines %d to %d", g.From, g.To)) || g.Bytes < int64(g.Count())*50 {
 				t.Errorf("after line %d comes the gap %+v: %s", next-1, g, e.Message)
 			}
 			next = g.To + 1
@@ -139,7 +141,8 @@ func TestTheLargestSpoolIsMeasuredByItself(t *testing.T) {
 	p, c := keeping(t)
 	flag := filepath.Join(t.TempDir(), "go")
 	for fence := uint64(45); fence < 48; fence++ {
-		as := shell(fence, `echo "line 1"; while [ ! -e `+flag+` ]; do sleep 0.05; done; printf '%0999d\n' 0; while [ -e `+flag+` ]; do sleep 0.05; done; `+succeed)
+		as := shell(fence,
+			`echo "line 1"; while [ ! -e `+flag+` ]; do sleep 0.05; done; printf '%0999d\n' 0; while [ -e `+flag+` ]; do sleep 0.05; done; `+succeed)
 		as.Stage.Name = fmt.Sprint("s", fence)
 		p.assign(as)
 	}

@@ -25,8 +25,9 @@ func startKubernetes(t *testing.T) {
 	}
 	kubeCluster = kubetest.Start(t)
 	kubeCluster.Node(exe)
-	template := map[string]any{"metadata": map[string]string{"name": kubernetes.DefaultTemplate}, "template": map[string]any{"spec": map[string]any{
-		"containers": []any{map[string]any{"name": "worker", "image": "tunemesh", "args": []string{"worker", "--data-dir", t.TempDir()}}}}}}
+	template := map[string]any{"metadata": map[string]string{"name": kubernetes.DefaultTemplate},
+		"template": map[string]any{"spec": map[string]any{
+			"containers": []any{map[string]any{"name": "worker", "image": "tunemesh", "args": []string{"worker", "--data-dir", t.TempDir()}}}}}}
 	if _, err := kubeCluster.Do(http.MethodPost, "/api/v1/namespaces/default/podtemplates", template, nil); err != nil {
 		t.Fatal(err)
 	}

@@ -185,7 +185,8 @@ func (a *Agent) heartbeat(ctx context.Context, c api.Capability, load api.NodeLo
 	sent := time.Now()
 	fences := a.fences()
 	slices.Sort(fences)
-	h := api.Heartbeat{SentAt: sent.UTC(), Fences: fences, Digest: capability.Digest(c), Load: load, Version: a.cfg.Version, Waits: a.waiting()}
+	h := api.Heartbeat{SentAt: sent.UTC(), Fences: fences, Digest: capability.Digest(c),
+		Load: load, Version: a.cfg.Version, Waits: a.waiting()}
 	if a.cfg.GossipKeys != nil {
 		h.GossipKeys = a.cfg.GossipKeys()
 	}

@@ -72,7 +72,8 @@ func nomadCluster(t *testing.T) remote.Backend {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.Command("nomad", "job", "run", "-detach", "-var", "driver=raw_exec", "-var", "memory=512", "-var", "binary="+exe, "../nomad/tunemesh-stage.nomad.hcl").CombinedOutput(); err != nil {
+	if out, err := exec.Command("nomad", "job", "run", "-detach", "-var", "driver=raw_exec", "-var",
+		"memory=512", "-var", "binary="+exe, "../nomad/tunemesh-stage.nomad.hcl").CombinedOutput(); err != nil {
 		t.Fatalf("register the job for stages: %v\n%s", err, out)
 	}
 	settings := nomad.Config{}
@@ -193,7 +194,8 @@ func openNomad() (*nomadRig, error) {
 		return nil, err
 	}
 	r := &nomadRig{dir: dir, client: fmt.Sprintf("https://127.0.0.1:%d", p[3]), env: map[string]string{
-		"NOMAD_ADDR": fmt.Sprintf("https://127.0.0.1:%d", p[0]), "NOMAD_CACERT": filepath.Join(dir, "nomad-agent-ca.pem"), "NOMAD_REGION": "lab", "NOMAD_NAMESPACE": "training",
+		"NOMAD_ADDR":   fmt.Sprintf("https://127.0.0.1:%d", p[0]),
+		"NOMAD_CACERT": filepath.Join(dir, "nomad-agent-ca.pem"), "NOMAD_REGION": "lab", "NOMAD_NAMESPACE": "training",
 	}, machines: map[string]*nomadMachine{
 		"server": {config: fmt.Sprintf(nomadServerConfig, filepath.Join(dir, "server"), p[0], p[1], p[2])},
 		"client": {config: fmt.Sprintf(nomadClientConfig, filepath.Join(dir, "client"), p[3], p[4], p[5], p[1])},

@@ -104,7 +104,8 @@ func (r *runner) outcome(ctx context.Context, rec record) (api.AttemptReport, er
 	}
 	if n := len(report.Output); n > maxOutput {
 		report.Output = nil
-		return failedWith(failure(contract.ClassUnsupported, "OUTPUT_TOO_LARGE", "the stage's output has %d bytes, the limit is %d: write large data to artifacts", n, maxOutput))
+		return failedWith(failure(contract.ClassUnsupported, "OUTPUT_TOO_LARGE",
+			"the stage's output has %d bytes, the limit is %d: write large data to artifacts", n, maxOutput))
 	}
 	report.Artifacts, err = r.uploadArtifacts(ctx, result)
 	report.State = api.AttemptSucceeded
@@ -177,7 +178,8 @@ func (r *runner) uploadArtifacts(ctx context.Context, result contract.Result) ([
 		files = append(files, found...)
 	}
 	if len(files) > maxArtifacts {
-		return nil, stageFault(contract.ClassUnsupported, "TOO_MANY_ARTIFACTS", "the stage made %d files, the limit is %d: pack them into an archive", len(files), maxArtifacts)
+		return nil, stageFault(contract.ClassUnsupported, "TOO_MANY_ARTIFACTS",
+			"the stage made %d files, the limit is %d: pack them into an archive", len(files), maxArtifacts)
 	}
 	if err := r.hashFiles(ctx, list, files); err != nil {
 		return nil, unreadable("the artifacts", err)

@@ -51,7 +51,8 @@ func (r *runner) prepare(ctx context.Context, parent string) (launcher.Spec, err
 		Contract: contract.Version, RunID: as.JobID, Stage: as.Stage.Name, Kind: as.Stage.Kind, Attempt: as.Attempt, Fence: as.Fence,
 		Config: as.Config, PreviousOutput: as.PreviousOutput, Inputs: files, InputDir: r.p.in(), BaseSource: as.BaseSource, OutputDir: r.p.out(),
 		CheckpointDir: ckpt, ScratchDir: r.p.scratch(),
-		Devices:     contract.Devices{CPUCores: as.Devices.CPUCores, MemoryBytes: as.Devices.MemoryBytes, GPUs: as.Devices.GPUs, GPUMemoryBytes: as.Devices.GPUMemoryBytes, SharedGPU: as.Devices.SharedGPU, Engine: as.Devices.Engine},
+		Devices: contract.Devices{CPUCores: as.Devices.CPUCores, MemoryBytes: as.Devices.MemoryBytes, GPUs: as.Devices.GPUs,
+			GPUMemoryBytes: as.Devices.GPUMemoryBytes, SharedGPU: as.Devices.SharedGPU, Engine: as.Devices.Engine},
 		TraceParent: parent,
 	}
 	if len(in.Config) == 0 {
@@ -100,7 +101,8 @@ func (r *runner) fetchInputs(ctx context.Context, as api.Assignment) ([]contract
 	return files, nil
 }
 
-func (r *runner) fetch(ctx context.Context, what string, a api.Artifact, path string, place func(context.Context, cache.Item, string) error) error {
+func (r *runner) fetch(ctx context.Context, what string, a api.Artifact,
+	path string, place func(context.Context, cache.Item, string) error) error {
 	err := place(ctx, cache.Item{SHA256: a.SHA256, Size: a.Size, URL: a.URL}, path)
 	switch {
 	case err == nil:

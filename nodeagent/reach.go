@@ -18,16 +18,20 @@ var systemFolders = []string{
 // systemSettings replace /etc for a stage that has the user id of root. It could read the secrets
 // that other programs keep there.
 var systemSettings = []string{
-	"/etc/alternatives", "/etc/ca-certificates", "/etc/ca-certificates.conf", "/etc/fonts", "/etc/gai.conf", "/etc/group", "/etc/host.conf", "/etc/hostname",
-	"/etc/hosts", "/etc/ld.so.cache", "/etc/ld.so.conf", "/etc/ld.so.conf.d", "/etc/locale.alias", "/etc/localtime", "/etc/magic", "/etc/mime.types",
-	"/etc/nsswitch.conf", "/etc/OpenCL", "/etc/openmpi", "/etc/os-release", "/etc/passwd", "/etc/pki/ca-trust", "/etc/pki/tls/certs", "/etc/protocols",
+	"/etc/alternatives", "/etc/ca-certificates", "/etc/ca-certificates.conf",
+	"/etc/fonts", "/etc/gai.conf", "/etc/group", "/etc/host.conf", "/etc/hostname",
+	"/etc/hosts", "/etc/ld.so.cache", "/etc/ld.so.conf", "/etc/ld.so.conf.d",
+	"/etc/locale.alias", "/etc/localtime", "/etc/magic", "/etc/mime.types",
+	"/etc/nsswitch.conf", "/etc/OpenCL", "/etc/openmpi", "/etc/os-release",
+	"/etc/passwd", "/etc/pki/ca-trust", "/etc/pki/tls/certs", "/etc/protocols",
 	"/etc/resolv.conf", "/etc/services", "/etc/ssl/certs", "/etc/ssl/openssl.cnf", "/etc/timezone", "/etc/vulkan",
 }
 
 // codeVariables name folders with programs and libraries in the agent's own environment. Users of
 // the mesh cannot change them, unlike a stage's command, which must never widen what it may read.
 var codeVariables = []string{
-	"PATH", "LD_LIBRARY_PATH", "PYTHONPATH", "PYTHONHOME", "VIRTUAL_ENV", "CONDA_PREFIX", "CUDA_HOME", "CUDA_PATH", "ROCM_PATH", "SSL_CERT_FILE", "SSL_CERT_DIR",
+	"PATH", "LD_LIBRARY_PATH", "PYTHONPATH", "PYTHONHOME", "VIRTUAL_ENV", "CONDA_PREFIX",
+	"CUDA_HOME", "CUDA_PATH", "ROCM_PATH", "SSL_CERT_FILE", "SSL_CERT_DIR",
 }
 
 // readable returns the files and folders that every stage may read and execute. user is the stage's

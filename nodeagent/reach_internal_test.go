@@ -25,8 +25,10 @@ func TestWhatStagesMayReadLeavesOutPrivateFolders(t *testing.T) {
 	folder("home/anna/conda/lib")
 	folder("home/anna/.local/lib")
 	t.Setenv("HOME", home)
-	t.Setenv("PATH", folder("home/anna/conda/bin")+":"+folder("home/anna/.cargo/bin")+":"+folder("home/anna/.local/bin")+":"+home+":/usr/bin:relative:")
-	c := Config{Dir: folder("data/mesh/agent"), Private: []string{folder("data/mesh"), filepath.Join(home, ".config", "missing")}, StageRead: []string{folder("data")}}
+	t.Setenv("PATH", folder("home/anna/conda/bin")+":"+folder("home/anna/.cargo/bin")+
+		":"+folder("home/anna/.local/bin")+":"+home+":/usr/bin:relative:")
+	c := Config{Dir: folder("data/mesh/agent"),
+		Private: []string{folder("data/mesh"), filepath.Join(home, ".config", "missing")}, StageRead: []string{folder("data")}}
 	sets := folder("data/sets")
 	if _, err := (Config{Dir: c.Dir, StageWrite: []string{filepath.Dir(c.Dir)}}).withDefaults(); err == nil {
 		t.Error("stages may change a folder that contains the agent's")

@@ -501,7 +501,8 @@ func (r *runner) report(ctx context.Context, final bool) error {
 			if rep.State == api.AttemptFailed && rep.Error.Code == "REPORT_REFUSED" {
 				return nil // there is no simpler report; the control plane will give up on the attempt
 			}
-			rep = api.AttemptReport{State: api.AttemptFailed, Error: failure(contract.ClassInternal, "REPORT_REFUSED", "the control plane refused the stage's report: %v", err)}
+			rep = api.AttemptReport{State: api.AttemptFailed,
+				Error: failure(contract.ClassInternal, "REPORT_REFUSED", "the control plane refused the stage's report: %v", err)}
 		default:
 			r.log.Debug("cannot send report; retrying", "error", err)
 		}

@@ -72,7 +72,8 @@ func (r *runner) awaitServing(ctx context.Context) (to contract.Serving, ok bool
 func (r *runner) pass(ctx context.Context, to contract.Serving, request api.ServingRequest) {
 	ctx, cancel := context.WithCancel(ctx) // if the client has gone, the stage stops computing
 	defer cancel()
-	status, kind, body := http.StatusBadGateway, "application/json", io.Reader(bytes.NewReader([]byte(`{"error":{"message":"the model does not respond","code":502}}`)))
+	status, kind, body := http.StatusBadGateway, "application/json",
+		io.Reader(bytes.NewReader([]byte(`{"error":{"message":"the model does not respond","code":502}}`)))
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, to.URL, bytes.NewReader(request.Body))
 	if err == nil {
 		req.Header.Set("Authorization", "Bearer "+to.Secret)

@@ -53,7 +53,8 @@ func TestRequestsReachAServedModelOnceItIsLoaded(t *testing.T) {
 	}))
 	defer stage.Close()
 	d := desk{requests: make(chan api.ServingRequest, 2), answers: make(chan string, 2)}
-	r := &runner{a: &Agent{cp: d, cfg: Config{RetryBase: time.Millisecond, RetryMax: time.Millisecond}}, p: paths{root: t.TempDir()}, log: slog.New(slog.DiscardHandler)}
+	r := &runner{a: &Agent{cp: d, cfg: Config{RetryBase: time.Millisecond, RetryMax: time.Millisecond}},
+		p: paths{root: t.TempDir()}, log: slog.New(slog.DiscardHandler)}
 	ended, done := make(chan struct{}), make(chan struct{})
 	go func() { defer close(done); r.passRequests(t.Context(), ended) }()
 	d.requests <- api.ServingRequest{ID: "1", Body: json.RawMessage(`{}`)}

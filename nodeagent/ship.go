@@ -281,7 +281,8 @@ func (s *shipper) send(ctx context.Context) bool {
 			return false
 		}
 		s.batch[0] = api.Event{
-			JobID: old.JobID, Timestamp: old.Timestamp, Type: api.EventGap, Level: api.LevelWarn, Stage: old.Stage, Attempt: old.Attempt, Fence: old.Fence, NodeID: old.NodeID,
+			JobID: old.JobID, Timestamp: old.Timestamp, Type: api.EventGap, Level: api.LevelWarn,
+			Stage: old.Stage, Attempt: old.Attempt, Fence: old.Fence, NodeID: old.NodeID,
 			SourceSeq: old.SourceSeq, Gap: old.Gap, ErrorCode: "EVENT_REFUSED", Message: "the control plane refused this line of the stage's output",
 		}
 		return true

@@ -145,7 +145,8 @@ func (a *Agent) uploading(left int64) (c transfer.Client, end func()) {
 }
 
 // putSmall uploads the files with these indices, each with a single PUT.
-func (r *runner) putSmall(ctx context.Context, moves transfer.Client, checkpoint string, files []localFile, which []int, done []api.Artifact) error {
+func (r *runner) putSmall(ctx context.Context, moves transfer.Client,
+	checkpoint string, files []localFile, which []int, done []api.Artifact) error {
 	part := make([]localFile, len(which))
 	for i, at := range which {
 		part[i] = files[at]
@@ -222,7 +223,8 @@ func (r *runner) putParts(ctx context.Context, moves transfer.Client, checkpoint
 	if err != nil {
 		return plan.file, uploadFault(ctx, f, err)
 	}
-	r.log.Info("large file uploaded", "file", f.Name, "bytes", f.Size, "parts", len(f.parts), "took", time.Since(began).Round(time.Millisecond))
+	r.log.Info("large file uploaded", "file", f.Name, "bytes", f.Size,
+		"parts", len(f.parts), "took", time.Since(began).Round(time.Millisecond))
 	return plan.file, r.sent.keep(checkpoint, f.UploadFile, plan.file)
 }
 

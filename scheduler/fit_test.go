@@ -20,7 +20,8 @@ func TestADrainingNodeSuitsNoStage(t *testing.T) {
 
 // Servers replay old logs with Verify, so no row may ever change: see there.
 func TestWhatTheStateMachineAcceptsNeverChanges(t *testing.T) {
-	half := used(scheduler.Used{CPUCores: 2, MemoryBytes: 8 * gib, GPUs: []int{0}, Shared: []scheduler.GPUPart{{Index: 1, MemoryBytes: 4 * gib}}})
+	half := used(scheduler.Used{CPUCores: 2, MemoryBytes: 8 * gib,
+		GPUs: []int{0}, Shared: []scheduler.GPUPart{{Index: 1, MemoryBytes: 4 * gib}}})
 	training := used(scheduler.Used{Slots: []string{"training"}})
 	only := func(workspace string) func(*scheduler.Node) {
 		return func(n *scheduler.Node) { n.Workspaces = []string{workspace} }

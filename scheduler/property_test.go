@@ -35,7 +35,8 @@ func genView(t *rapid.T) scheduler.View {
 				n.Used.GPUs = append(n.Used.GPUs, g)
 			}
 		}
-		n.Used.CPUCores, n.Used.MemoryBytes = small("used cores", n.Capability.CPU.Cores), int64(small("used memory", int(n.Capability.MemoryBytes)))
+		n.Used.CPUCores, n.Used.MemoryBytes = small("used cores", n.Capability.CPU.Cores),
+			int64(small("used memory", int(n.Capability.MemoryBytes)))
 		if small("trains", 4) == 0 {
 			n.Used.Slots = []string{scheduler.SlotTraining}
 		}
@@ -198,7 +199,8 @@ func TestAPlanNeverGoesOverCapacityAndLeavesNothingIdle(t *testing.T) {
 			if err := scheduler.Verify(*n, r, p); err != nil {
 				t.Fatalf("the state machine would refuse %+v: %v", p, err)
 			}
-			if p.Devices.CPUCores != q.cores || p.Devices.MemoryBytes != q.MemoryBytes || len(p.Devices.GPUs) != q.gpus || p.Devices.Engine != q.Engine {
+			if p.Devices.CPUCores != q.cores || p.Devices.MemoryBytes != q.MemoryBytes ||
+				len(p.Devices.GPUs) != q.gpus || p.Devices.Engine != q.Engine {
 				t.Fatalf("%+v reserves %+v", r, p.Devices)
 			}
 			for _, g := range p.Devices.GPUs {

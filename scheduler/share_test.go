@@ -16,7 +16,8 @@ func TestSmallStagesShareAGPU(t *testing.T) {
 	}}}
 	var requests []scheduler.Request
 	for i, r := range []api.Requirements{
-		{GPUMemoryBytes: 10 * gib, ShareGPU: true}, {GPUMemoryBytes: 10 * gib, ShareGPU: true}, {GPUs: 1}, {GPUMemoryBytes: 10 * gib, ShareGPU: true},
+		{GPUMemoryBytes: 10 * gib, ShareGPU: true}, {GPUMemoryBytes: 10 * gib, ShareGPU: true},
+		{GPUs: 1}, {GPUMemoryBytes: 10 * gib, ShareGPU: true},
 	} {
 		requests = append(requests, scheduler.Request{JobID: string(rune('a' + i)), Stage: "s", Kind: "custom", Requires: r})
 	}
@@ -36,7 +37,8 @@ func TestSmallStagesShareAGPU(t *testing.T) {
 	// What runs already counts too.
 	node.Used = scheduler.Used{GPUs: []int{1}, Shared: []scheduler.GPUPart{{Index: 0, MemoryBytes: 15 * gib}}}
 	small := scheduler.Request{JobID: "d", Stage: "s", Kind: "custom", Requires: api.Requirements{GPUMemoryBytes: 9 * gib, ShareGPU: true}}
-	if p := scheduler.Plan(scheduler.View{Nodes: []scheduler.Node{node}, Requests: []scheduler.Request{small}}, noon).Placements; len(p) != 1 || p[0].Devices.GPUs[0] != 0 {
+	if p := scheduler.Plan(scheduler.View{Nodes: []scheduler.Node{node}, Requests: []scheduler.Request{small}},
+		noon).Placements; len(p) != 1 || p[0].Devices.GPUs[0] != 0 {
 		t.Errorf("9 of 9 GiB: placed %+v", p)
 	}
 	small.Requires.GPUMemoryBytes++

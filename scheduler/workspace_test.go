@@ -10,7 +10,8 @@ import (
 )
 
 func bigNode(id string, workspaces ...string) scheduler.Node {
-	return scheduler.Node{ID: id, Alive: true, Workspaces: workspaces, Capability: api.Capability{CPU: api.CPU{Cores: 64}, MemoryBytes: 1 << 40}}
+	return scheduler.Node{ID: id, Alive: true, Workspaces: workspaces,
+		Capability: api.Capability{CPU: api.CPU{Cores: 64}, MemoryBytes: 1 << 40}}
 }
 
 func TestANodeRunsOnlyJobsOfItsWorkspaces(t *testing.T) {
@@ -21,7 +22,8 @@ func TestANodeRunsOnlyJobsOfItsWorkspaces(t *testing.T) {
 	if len(plan.Placements) != 1 || plan.Placements[0].JobID != "a" || len(plan.Waits) != 1 {
 		t.Fatalf("%+v", plan)
 	}
-	if why := plan.Waits[0].Reason; !strings.HasPrefix(why, "no node runs jobs of the workspace text") || strings.Contains(why, "secret") || strings.Contains(why, "vision") {
+	if why := plan.Waits[0].Reason; !strings.HasPrefix(why, "no node runs jobs of the workspace text") ||
+		strings.Contains(why, "secret") || strings.Contains(why, "vision") {
 		t.Errorf("the reason is %q", why)
 	}
 }

@@ -73,7 +73,8 @@ func (c *Client) RequestUploads(ctx context.Context, fence uint64, r api.UploadR
 // NextRequest waits for a request to the model that an attempt serves. Its id is empty if there is none
 // in time.
 func (c *Client) NextRequest(ctx context.Context, fence uint64, wait time.Duration) (api.ServingRequest, error) {
-	k := call{method: http.MethodGet, path: attemptPath(fence, "requests"), query: params("wait", wait), timeout: wait + 15*time.Second, once: true}
+	k := call{method: http.MethodGet, path: attemptPath(fence, "requests"),
+		query: params("wait", wait), timeout: wait + 15*time.Second, once: true}
 	return fetch[api.ServingRequest](ctx, c, k)
 }
 

@@ -70,7 +70,8 @@ func start(t *testing.T, answers ...func(http.ResponseWriter, *http.Request)) (*
 	s := &script{answers: answers}
 	server := httptest.NewServer(s)
 	t.Cleanup(server.Close)
-	return client.New(client.Config{Servers: []string{server.URL}, Token: "tm_a_b", HTTP: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}), s
+	return client.New(client.Config{Servers: []string{server.URL}, Token: "tm_a_b",
+		HTTP: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}), s
 }
 
 func TestOnlySafeCallsAreRetried(t *testing.T) {
@@ -91,12 +92,14 @@ func TestOnlySafeCallsAreRetried(t *testing.T) {
 		{"submit after an unknown outcome", submit, []func(http.ResponseWriter, *http.Request){unknown, hangUp, ok}, 3, true},
 		{"report after a lost connection", report, []func(http.ResponseWriter, *http.Request){hangUp, ok}, 2, true},
 		{"submit that is refused", submit, []func(http.ResponseWriter, *http.Request){refuse(422, api.Problem{})}, 1, false},
-		{"report of a stale fence", report, []func(http.ResponseWriter, *http.Request){refuse(410, api.Problem{Type: api.ProblemStaleFence})}, 1, false},
+		{"report of a stale fence", report,
+			[]func(http.ResponseWriter, *http.Request){refuse(410, api.Problem{Type: api.ProblemStaleFence})}, 1, false},
 		{"resume while there is no leader", resume, []func(http.ResponseWriter, *http.Request){busy, ok}, 2, true},
 		{"resume after an unknown outcome", resume, []func(http.ResponseWriter, *http.Request){unknown, ok}, 1, false},
 		{"resume after a lost connection", resume, []func(http.ResponseWriter, *http.Request){hangUp, ok}, 1, false},
 		{"a heartbeat, never", beat, []func(http.ResponseWriter, *http.Request){busy, ok}, 1, false},
-		{"a response that is not JSON", submit, []func(http.ResponseWriter, *http.Request){func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("<html>")) }}, 1, false},
+		{"a response that is not JSON", submit,
+			[]func(http.ResponseWriter, *http.Request){func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("<html>")) }}, 1, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c, s := start(t, tc.answers...)
@@ -136,7 +139,8 @@ func TestErrorsAreProblems(t *testing.T) {
 }
 
 func TestListsReadAllPages(t *testing.T) {
-	c, s := start(t, answer(map[string]any{"items": []api.Job{{JobSpec: api.JobSpec{ID: "b"}}}, "next": "b"}), answer(map[string]any{"items": []api.Job{{JobSpec: api.JobSpec{ID: "a"}}}}))
+	c, s := start(t, answer(map[string]any{"items": []api.Job{{JobSpec: api.JobSpec{ID: "b"}}}, "next": "b"}),
+		answer(map[string]any{"items": []api.Job{{JobSpec: api.JobSpec{ID: "a"}}}}))
 	jobs, err := c.Jobs(t.Context())
 	if err != nil || len(jobs) != 2 || jobs[1].ID != "a" || s.count() != 2 {
 		t.Errorf("%+v, %v after %d requests", jobs, err, s.count())
@@ -220,7 +224,8 @@ func TestACallEndsWithItsContext(t *testing.T) {
 func TestADownloadIsChecked(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("hello")) }))
 	defer server.Close()
-	c := client.New(client.Config{Servers: []string{server.URL}, Retries: 1, HTTP: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}})
+	c := client.New(client.Config{Servers: []string{server.URL}, Retries: 1,
+		HTTP: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}})
 	const sum = "2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824"
 	a := api.Artifact{Name: "a", Size: 5, SHA256: sum, URL: server.URL + "/a?X-Amz-Signature=secret"}
 	var got bytes.Buffer
@@ -251,7 +256,8 @@ func TestEveryVariantOfServerSentEventsIsParsed(t *testing.T) {
 		}
 	}
 	c, s := start(t,
-		stream(":\n\nid: 1\ndata: {\"seq\":1,\"message\":\"a\"}\n\n"+"data: {\"seq\":1,\"message\":\"again\"}\n\n"+"id:2\ndata:{\"seq\":2,\ndata:\"message\":\"b\"}\n\nid: 3\ndata: {\"se"),
+		stream(":\n\nid: 1\ndata: {\"seq\":1,\"message\":\"a\"}\n\n"+"data: {\"seq\":1,\"message\":\"again\"}\n\n"+
+			"id:2\ndata:{\"seq\":2,\ndata:\"message\":\"b\"}\n\nid: 3\ndata: {\"se"),
 		hangUp,
 		refuse(503, api.Problem{}),
 		stream("event: later-kind\ndata: x\n\nid: 3\r\ndata: {\"seq\":3,\"message\":\"c\"}\r\n\r\nevent: end\ndata: {}\n\ndata: {\"seq\":4}\n\n"),

@@ -53,7 +53,8 @@ func (c *Client) ClusterSettings(ctx context.Context) (api.ClusterSettings, erro
 
 // SetClusterSettings replaces the cluster's settings.
 func (c *Client) SetClusterSettings(ctx context.Context, s api.ClusterSettings) (api.ClusterSettings, error) {
-	change := api.SettingsChange{RequireApproval: &s.RequireApproval, RedactPII: &s.RedactPII, Retention: &s.Retention, RateLimits: &s.RateLimits}
+	change := api.SettingsChange{RequireApproval: &s.RequireApproval,
+		RedactPII: &s.RedactPII, Retention: &s.Retention, RateLimits: &s.RateLimits}
 	return patch[api.ClusterSettings](ctx, c, "/api/v1/cluster/settings", change)
 }
 

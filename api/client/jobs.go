@@ -90,7 +90,8 @@ func (c *Client) Metrics(ctx context.Context, jobs, names []string, points int) 
 
 // Compare compares two or more jobs.
 func (c *Client) Compare(ctx context.Context, jobs []string) (api.Comparison, error) {
-	return fetch[api.Comparison](ctx, c, call{method: http.MethodGet, path: "/api/v1/comparisons", query: params("job", strings.Join(jobs, ","))})
+	return fetch[api.Comparison](ctx, c,
+		call{method: http.MethodGet, path: "/api/v1/comparisons", query: params("job", strings.Join(jobs, ","))})
 }
 
 // JobFile writes a file of a job to w. The bytes come from the server, not from the object store.

@@ -58,7 +58,8 @@ func (c *Client) Failures(ctx context.Context) ([]api.FailureGroup, error) {
 
 // CheckDataset returns what a job would find in a dataset.
 func (c *Client) CheckDataset(ctx context.Context, id string, r api.DatasetCheckRequest) (api.DatasetCheck, error) {
-	return fetch[api.DatasetCheck](ctx, c, call{method: http.MethodPost, path: "/api/v1/datasets/" + esc(id) + "/checks", body: r, timeout: checkTimeout})
+	return fetch[api.DatasetCheck](ctx, c,
+		call{method: http.MethodPost, path: "/api/v1/datasets/" + esc(id) + "/checks", body: r, timeout: checkTimeout})
 }
 
 // checkTimeout is long because the server reads the whole file.

@@ -29,7 +29,8 @@ func (c *Client) modelUploads(ctx context.Context, name string, files []api.Mode
 
 // SendModelFile uploads a file from RequestModelUploads, a large one in parts. It calls moved
 // with the number of bytes sent, or a negative number if bytes must be sent again.
-func (c *Client) SendModelFile(ctx context.Context, model string, files []api.ModelFile, to api.Artifact, from io.ReaderAt, moved func(int64)) error {
+func (c *Client) SendModelFile(ctx context.Context, model string,
+	files []api.ModelFile, to api.Artifact, from io.ReaderAt, moved func(int64)) error {
 	by := c.transfers(moved)
 	if to.Size >= transfer.PartsFrom {
 		parts := transfer.CutParts(to.Size)

@@ -110,7 +110,8 @@ func refusedTunnel(_ context.Context, _ *url.URL, connect *http.Request, resp *h
 // from one. Tunemesh responds in JSON; a proxy or a login page does not.
 func foreign(resp *http.Response, data []byte) *api.Problem {
 	text := bytes.TrimSpace(data)
-	goServer := bytes.HasPrefix(text, []byte("404 page not found")) || bytes.HasPrefix(text, []byte("Client sent an HTTP request to an HTTPS server"))
+	goServer := bytes.HasPrefix(text, []byte("404 page not found")) ||
+		bytes.HasPrefix(text, []byte("Client sent an HTTP request to an HTTPS server"))
 	if len(text) > 0 && text[0] == '{' || goServer {
 		return nil
 	}

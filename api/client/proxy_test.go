@@ -40,7 +40,8 @@ func TestAnAnswerOfAnotherProgramIsNotBlamedOnTheToken(t *testing.T) {
 			m, _ := start(t, c.answer)
 			_, err := m.Jobs(t.Context())
 			var p *api.Problem
-			if !errors.As(err, &p) || p.Type != api.ProblemForeign || !strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), "squid/5.7") {
+			if !errors.As(err, &p) || p.Type != api.ProblemForeign ||
+				!strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), "squid/5.7") {
 				t.Errorf("got %v", err)
 			}
 		})
@@ -74,9 +75,11 @@ func TestTheVariableThatSetTheProxyIsNamed(t *testing.T) {
 	defer denies.Close()
 	dead := fmt.Sprintf("http://127.0.0.1:%d", freeport.Reserve(t))
 	for _, c := range []struct{ env, server, want string }{
-		{"HTTP_PROXY=" + denies.URL + " no_proxy=.invalid", "http://mesh.invalid:7700", "no_proxy excludes this server from the proxy in HTTP_PROXY"},
+		{"HTTP_PROXY=" + denies.URL + " no_proxy=.invalid", "http://mesh.invalid:7700",
+			"no_proxy excludes this server from the proxy in HTTP_PROXY"},
 		{"HTTP_PROXY=" + denies.URL, "http://mesh.example:7700", "because of the environment variable HTTP_PROXY; to connect directly, add mesh.example to NO_PROXY"},
-		{"https_proxy=" + denies.URL, "https://10.0.0.5:7700", "refuses to connect to 10.0.0.5:7700: 403 Forbidden requests to this server go through " + denies.URL + " because of the environment variable https_proxy"},
+		{"https_proxy=" + denies.URL, "https://10.0.0.5:7700",
+			"refuses to connect to 10.0.0.5:7700: 403 Forbidden requests to this server go through " + denies.URL + " because of the environment variable https_proxy"},
 		{"http_proxy=" + dead, "http://mesh.example:7700", "the proxy " + dead + " does not respond"},
 	} {
 		child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")

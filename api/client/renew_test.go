@@ -18,7 +18,8 @@ func TestWaitingForANewTokenEndsWithTheContext(t *testing.T) {
 	refusing := roundTrip(func(r *http.Request) (*http.Response, error) {
 		return &http.Response{StatusCode: http.StatusUnauthorized, Status: "401", Header: http.Header{}, Body: http.NoBody, Request: r}, nil
 	})
-	c := client.New(client.Config{Servers: []string{"http://nowhere"}, Token: "tm_old_secret", HTTP: &http.Client{Transport: refusing}, Retries: -1,
+	c := client.New(client.Config{Servers: []string{"http://nowhere"},
+		Token: "tm_old_secret", HTTP: &http.Client{Transport: refusing}, Retries: -1,
 		Renew: func(context.Context) (string, error) {
 			close(renewing)
 			<-finish

@@ -46,7 +46,8 @@ func verifyPinned(chain []*x509.Certificate, pin []byte) error {
 		}
 		roots := x509.NewCertPool()
 		roots.AddCert(ca)
-		if _, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, DNSName: serverName, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}); err != nil {
+		if _, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, DNSName: serverName,
+			KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}); err != nil {
 			return fmt.Errorf("client: verify the server's certificate: %w", err)
 		}
 		return nil

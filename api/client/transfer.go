@@ -88,7 +88,8 @@ func (c *Client) Put(ctx context.Context, a api.Artifact, from io.ReaderAt) erro
 	})
 }
 
-func (c *Client) put(ctx context.Context, a api.Artifact, from io.ReaderAt, by transfer.Client, renew func(context.Context) (string, error)) error {
+func (c *Client) put(ctx context.Context, a api.Artifact, from io.ReaderAt,
+	by transfer.Client, renew func(context.Context) (string, error)) error {
 	err := by.Send(ctx, transfer.Piece{From: from, Size: a.Size, SHA256: a.SHA256}, a.URL, renew)
 	if err != nil {
 		return &CallError{"upload " + a.Name, err}

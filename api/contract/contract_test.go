@@ -111,7 +111,8 @@ func TestRunAlwaysWritesAResult(t *testing.T) {
 			return contract.Result{}, &contract.Error{Class: contract.ClassBadInput, Code: "RAGGED_ROW", Message: "5 cells, want 4", Row: 7}
 		}, 1, contract.ClassBadInput, "RAGGED_ROW"},
 		{"typed error with a report", func(context.Context, contract.Input, *contract.Emitter) (contract.Result, error) {
-			return contract.Result{Artifacts: map[string]contract.Artifact{"report": {Path: "r.json"}}}, &contract.Error{Class: contract.ClassBadInput, Code: "ONE_CLASS"}
+			return contract.Result{Artifacts: map[string]contract.Artifact{"report": {Path: "r.json"}}},
+				&contract.Error{Class: contract.ClassBadInput, Code: "ONE_CLASS"}
 		}, 1, contract.ClassBadInput, "ONE_CLASS"},
 		{"plain error", func(context.Context, contract.Input, *contract.Emitter) (contract.Result, error) {
 			return contract.Result{}, errors.New("disk on fire")
@@ -231,7 +232,8 @@ func FuzzParseResult(f *testing.F) {
 func TestAFullDiskIsRecognized(t *testing.T) {
 	for _, err := range []error{syscall.ENOSPC, syscall.EDQUOT} {
 		e := contract.AsError(fmt.Errorf("save the weights: %w", &os.PathError{Op: "write", Path: "w", Err: err}))
-		if e.Code != contract.CodeDiskFull || e.Class != contract.ClassResources || e.Hint == "" || !strings.Contains(e.Message, "save the weights") {
+		if e.Code != contract.CodeDiskFull || e.Class != contract.ClassResources ||
+			e.Hint == "" || !strings.Contains(e.Message, "save the weights") {
 			t.Errorf("%v is %+v", err, e)
 		}
 	}

@@ -82,7 +82,8 @@ func (e *Emitter) Emit(ev Event) {
 	}
 	line, err := json.Marshal(ev)
 	if err != nil { // JSON has no NaN: write the reason instead
-		line, _ = json.Marshal(Event{Timestamp: ev.Timestamp, Level: LevelWarn, Agent: ev.Agent, Message: ev.Message, ErrorCode: "UNENCODABLE_EVENT", Fields: map[string]any{"reason": err.Error()}})
+		line, _ = json.Marshal(Event{Timestamp: ev.Timestamp, Level: LevelWarn, Agent: ev.Agent,
+			Message: ev.Message, ErrorCode: "UNENCODABLE_EVENT", Fields: map[string]any{"reason": err.Error()}})
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()

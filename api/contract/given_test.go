@@ -29,7 +29,8 @@ func TestAnExplicitZeroIsNotReplacedByTheDefault(t *testing.T) {
 	}
 	for _, missing := range []string{``, `{}`, `{"seed":null,"training":null}`, `{"training":{"warmup_ratio":null,"load_best":null}}`} {
 		c := parse(missing)
-		if c.Seed != 42 || c.Training.WarmupRatio != 0.05 || c.Training.MaxGradNorm != 1 || !c.Training.LoadBest || c.Evaluation.SampleAnswers != 3 {
+		if c.Seed != 42 || c.Training.WarmupRatio != 0.05 || c.Training.MaxGradNorm != 1 ||
+			!c.Training.LoadBest || c.Evaluation.SampleAnswers != 3 {
 			t.Errorf("%s: got %+v, want the defaults", missing, c)
 		}
 	}

@@ -1,7 +1,8 @@
 package contract
 
 // PreviewModelFiles are the files of a base model that a preview reads.
-var PreviewModelFiles = []string{"config.json", "tokenizer.json", "tokenizer_config.json", "chat_template.jinja", "generation_config.json", "special_tokens_map.json"}
+var PreviewModelFiles = []string{"config.json", "tokenizer.json", "tokenizer_config.json",
+	"chat_template.jinja", "generation_config.json", "special_tokens_map.json"}
 
 // Preview describes the training data that the built-in stages would make of a
 // file. `tunemesh dataset preview --json` prints it.

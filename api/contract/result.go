@@ -142,7 +142,8 @@ const CodeDiskFull = "DISK_FULL"
 // other error becomes one of ClassInternal.
 func AsError(err error) *Error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		return &Error{Class: ClassResources, Code: CodeDiskFull, Message: err.Error(), Hint: "free disk space on the node, or run the stage elsewhere"}
+		return &Error{Class: ClassResources, Code: CodeDiskFull, Message: err.Error(),
+			Hint: "free disk space on the node, or run the stage elsewhere"}
 	}
 	var stage *Error
 	if errors.As(err, &stage) {

@@ -35,7 +35,8 @@ func Run(ctx context.Context, stage Stage, agent string, out io.Writer) int {
 		failure, level := AsError(err), LevelError
 		if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
 			level = LevelInfo // somebody wanted it
-			failure = &Error{Class: ClassInterrupted, Code: "INTERRUPTED", Message: "the stage was told to stop", Hint: "the next attempt continues from the last checkpoint"}
+			failure = &Error{Class: ClassInterrupted, Code: "INTERRUPTED",
+				Message: "the stage was told to stop", Hint: "the next attempt continues from the last checkpoint"}
 		}
 		emit.Emit(Event{Level: level, ErrorCode: failure.Code, Message: failure.Error(), Fields: errorFields(failure)})
 		// Keep the artifacts, such as a report on the refused data.

@@ -10,7 +10,8 @@ import (
 var otherNames = map[string]string{
 	"lr": "training.learning_rate", "num_train_epochs": "training.epochs", "num_epochs": "training.epochs",
 	"per_device_train_batch_size": "training.batch_size", "gradient_accumulation_steps": "training.gradient_accumulation",
-	"r": "training.rank", "lora_r": "training.rank", "lora_rank": "training.rank", "lora_alpha": "training.alpha", "lora_dropout": "training.dropout",
+	"r": "training.rank", "lora_r": "training.rank", "lora_rank": "training.rank",
+	"lora_alpha": "training.alpha", "lora_dropout": "training.dropout",
 	"lr_scheduler_type": "training.schedule", "save_steps": "training.checkpoint_steps", "early_stopping": "training.early_stopping_patience",
 	"max_seq_length": "preprocessing.max_length", "max_seq_len": "preprocessing.max_length", "cutoff_len": "preprocessing.max_length",
 	"base_model": "model", "model_name_or_path": "model", "system_prompt": "instruction",

@@ -41,8 +41,10 @@ func TestSuggestedSettingsExist(t *testing.T) {
 	for _, f := range contract.Fields() {
 		paths = append(paths, f.Path)
 	}
-	for _, name := range []string{"lr", "num_train_epochs", "num_epochs", "per_device_train_batch_size", "gradient_accumulation_steps", "r", "lora_r", "lora_rank", "lora_alpha", "lora_dropout",
-		"lr_scheduler_type", "save_steps", "early_stopping", "max_seq_length", "max_seq_len", "cutoff_len", "base_model", "model_name_or_path", "system_prompt"} {
+	for _, name := range []string{"lr", "num_train_epochs", "num_epochs", "per_device_train_batch_size",
+		"gradient_accumulation_steps", "r", "lora_r", "lora_rank", "lora_alpha", "lora_dropout",
+		"lr_scheduler_type", "save_steps", "early_stopping", "max_seq_length",
+		"max_seq_len", "cutoff_len", "base_model", "model_name_or_path", "system_prompt"} {
 		if got := contract.Suggest(name); len(got) != 1 || !slices.Contains(paths, got[0]) {
 			t.Errorf("%s: %v", name, got)
 		}

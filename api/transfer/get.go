@@ -61,7 +61,8 @@ func (c Client) Fetch(ctx context.Context, d *Download) error {
 			continue
 		// A store that was just restored or is eventually consistent may not find an object for
 		// a moment.
-		case errors.As(err, &status) && status.permanent() && status.Code != http.StatusNotFound && status.Code != http.StatusRequestedRangeNotSatisfiable:
+		case errors.As(err, &status) && status.permanent() && status.Code != http.StatusNotFound &&
+			status.Code != http.StatusRequestedRangeNotSatisfiable:
 			return err
 		case d.Have > before:
 			idle = 0
@@ -77,7 +78,8 @@ func (c Client) Fetch(ctx context.Context, d *Download) error {
 		}
 	}
 	if got := hex.EncodeToString(d.Sum.Sum(nil)); d.Have > d.Size || d.SHA256 != "" && got != d.SHA256 {
-		return fmt.Errorf("%w: %s has %d bytes with SHA-256 %s, want %d bytes with %s", ErrCorrupt, withoutQuery(d.Link), d.Have, got, d.Size, d.SHA256)
+		return fmt.Errorf("%w: %s has %d bytes with SHA-256 %s, want %d bytes with %s",
+			ErrCorrupt, withoutQuery(d.Link), d.Have, got, d.Size, d.SHA256)
 	}
 	return nil
 }

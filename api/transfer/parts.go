@@ -95,7 +95,8 @@ type Planner interface {
 // SendParts uploads a file in parts and skips those that the store already has. id continues an
 // earlier upload, if not empty. If a new upload starts, SendParts calls keep with its id before
 // it sends anything.
-func (c Client) SendParts(ctx context.Context, from io.ReaderAt, parts []api.UploadPart, plan Planner, id string, keep func(id string) error) error {
+func (c Client) SendParts(ctx context.Context, from io.ReaderAt,
+	parts []api.UploadPart, plan Planner, id string, keep func(id string) error) error {
 	each := PartSize(sizeOf(parts))
 	var counted atomic.Int64 // bytes reported to Moved in this round
 	counting := c
@@ -221,7 +222,8 @@ func relink(ctx context.Context, plan Planner, id string, p api.UploadPart) (str
 }
 
 func notStored(why error) error {
-	return &api.Problem{Type: api.ProblemNotStored, Title: "the upload no longer exists", Status: http.StatusUnprocessableEntity, Detail: why.Error()}
+	return &api.Problem{Type: api.ProblemNotStored, Title: "the upload no longer exists",
+		Status: http.StatusUnprocessableEntity, Detail: why.Error()}
 }
 
 func isNotStored(err error) bool {

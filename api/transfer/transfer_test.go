@@ -33,7 +33,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func quick(t *testing.T) transfer.Client {
 	tr := &http.Transport{}
 	t.Cleanup(tr.CloseIdleConnections)
-	return transfer.Client{HTTP: &http.Client{Transport: tr}, Stall: 500 * time.Millisecond, Backoff: func(int) time.Duration { return time.Millisecond }}
+	return transfer.Client{HTTP: &http.Client{Transport: tr}, Stall: 500 * time.Millisecond,
+		Backoff: func(int) time.Duration { return time.Millisecond }}
 }
 
 func noise(n int) []byte {
@@ -102,7 +103,8 @@ func never(t *testing.T) func(context.Context) (string, error) {
 func TestAnUploadSurvivesTemporaryFailures(t *testing.T) {
 	data := noise(3 << 20)
 	var got []byte
-	link, s := serve(t, code(503, "SlowDown"), hang(t), code(500, "InternalError"), breakOff, code(400, "BadDigest"), code(400, "RequestTimeout"), take(&got))
+	link, s := serve(t, code(503, "SlowDown"), hang(t), code(500, "InternalError"),
+		breakOff, code(400, "BadDigest"), code(400, "RequestTimeout"), take(&got))
 	c := quick(t)
 	var moved atomic.Int64
 	c.Moved = func(n int64) { moved.Add(n) }
@@ -194,7 +196,8 @@ func TestADownloadContinuesWhereItBroke(t *testing.T) {
 		}
 	}
 	stall := func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
-	link, s := serve(t, code(503, "SlowDown"), some(300<<10, stall), code(404, "NoSuchKey"), some(300<<10, breakOff), code(500, ""), some(1<<20, func(http.ResponseWriter, *http.Request) {}))
+	link, s := serve(t, code(503, "SlowDown"), some(300<<10, stall), code(404, "NoSuchKey"),
+		some(300<<10, breakOff), code(500, ""), some(1<<20, func(http.ResponseWriter, *http.Request) {}))
 	var got bytes.Buffer
 	d := transfer.Download{Link: link, Size: int64(len(data)), SHA256: sumOf(data), To: &got, Sum: sha256.New()}
 	if err := quick(t).Fetch(t.Context(), &d); err != nil {
@@ -229,10 +232,11 @@ func TestADownloadContinuesWithANewLinkWhenTheOldOneHasExpired(t *testing.T) {
 	}{"a valid one": {fresh, true}, "a refused one": {refused, false}} {
 		var got bytes.Buffer
 		asked := 0
-		d := transfer.Download{Link: old, Size: int64(len(data)), SHA256: sumOf(data), To: &got, Sum: sha256.New(), Renew: func(context.Context) (string, error) {
-			asked++
-			return c.next, nil
-		}}
+		d := transfer.Download{Link: old, Size: int64(len(data)), SHA256: sumOf(data),
+			To: &got, Sum: sha256.New(), Renew: func(context.Context) (string, error) {
+				asked++
+				return c.next, nil
+			}}
 		if !c.ok {
 			d.Link = refused
 		}

@@ -82,7 +82,8 @@ func trust(c *app.Call, target app.Context, fingerprint string) ([]byte, error) 
 		return nil, err
 	}
 	if _, terminal := c.Terminal(); !terminal {
-		return nil, app.Invalid("add --ca "+hex.EncodeToString(ca)+" if this is the right one; the server prints it at its start", "the mesh has its own certificate authority, which this machine does not know")
+		return nil, app.Invalid("add --ca "+hex.EncodeToString(ca)+" if this is the right one; the server prints it at its start",
+			"the mesh has its own certificate authority, which this machine does not know")
 	}
 	fmt.Fprintf(c.Err, "This mesh has its own certificate authority, which this machine does not know yet. Its fingerprint:\n\n  %x\n\nThe server prints the same one when it starts.\n", ca)
 	if !c.Confirm("Is it the right one?") {

@@ -167,7 +167,8 @@ func tokenList(a *app.App) *cobra.Command {
 		RunE: a.Online(func(c *app.Call) error {
 			list, err := c.Mesh.Tokens(c.Ctx)
 			return app.Listing[api.Token]{
-				Columns: []table.Column{{Title: "ID"}, {Title: "NAME", Shrink: 8}, {Title: "ROLE"}, {Title: "USED", Right: true}, {Title: "EXPIRES"}, {Title: "AGE", Right: true}},
+				Columns: []table.Column{{Title: "ID"}, {Title: "NAME", Shrink: 8}, {Title: "ROLE"},
+					{Title: "USED", Right: true}, {Title: "EXPIRES"}, {Title: "AGE", Right: true}},
 				Row: func(token api.Token) []string {
 					used, expires := "-", "never"
 					if token.MaxUses > 0 {

@@ -24,7 +24,8 @@ tokens instead; see "tunemesh token".`,
 		Example: `  tunemesh user invite anna@example.org
   tunemesh user list`,
 	}
-	group.AddCommand(userInvite(a), userList(a), userShow(a), userEdit(a), userPassword(a), userDisable(a, true), userDisable(a, false), userDelete(a))
+	group.AddCommand(userInvite(a), userList(a), userShow(a), userEdit(a),
+		userPassword(a), userDisable(a, true), userDisable(a, false), userDelete(a))
 	return group
 }
 
@@ -77,7 +78,8 @@ func invite(c *app.Call, r api.UserRequest) (api.UserReply, error) {
 		have, err := c.Mesh.User(c.Ctx, r.Email)
 		if err == nil {
 			if r.Admin && !have.Admin || r.Memberships != nil {
-				return api.UserReply{}, app.Invalid("change it with `tunemesh user edit`, then repeat this without other flags", "%s already has an account", app.Clip(r.Email))
+				return api.UserReply{}, app.Invalid("change it with `tunemesh user edit`, then repeat this without other flags",
+					"%s already has an account", app.Clip(r.Email))
 			}
 			invitation, err := c.Mesh.InviteUser(c.Ctx, have.ID)
 			return api.UserReply{User: have, Invitation: &invitation}, err
@@ -102,7 +104,8 @@ func userList(a *app.App) *cobra.Command {
 		RunE: a.Online(func(c *app.Call) error {
 			list, err := c.Mesh.Users(c.Ctx)
 			return app.Listing[api.User]{
-				Columns: []table.Column{{Title: "EMAIL", Shrink: 12}, {Title: "NAME", Shrink: 8}, {Title: "ROLE"}, {Title: "STATUS"}, {Title: "LAST SIGN-IN", Right: true}},
+				Columns: []table.Column{{Title: "EMAIL", Shrink: 12}, {Title: "NAME", Shrink: 8},
+					{Title: "ROLE"}, {Title: "STATUS"}, {Title: "LAST SIGN-IN", Right: true}},
 				Row: func(u api.User) []string {
 					return []string{emailOf(u), u.Name, roleOf(u), statusOf(u), c.Age(u.SignedInAt)}
 				},
@@ -209,9 +212,11 @@ func userEdit(a *app.App) *cobra.Command {
 }
 
 func userDisable(a *app.App, disabled bool) *cobra.Command {
-	c, said := &cobra.Command{Use: "disable EMAIL", Short: "Disable an account: its sessions end, and its tokens have no access", Example: "  tunemesh user disable anna@example.org"}, "Disabled %s."
+	c, said := &cobra.Command{Use: "disable EMAIL", Short: "Disable an account: its sessions end, and its tokens have no access",
+		Example: "  tunemesh user disable anna@example.org"}, "Disabled %s."
 	if !disabled {
-		c, said = &cobra.Command{Use: "enable EMAIL", Short: "Enable a disabled account", Example: "  tunemesh user enable anna@example.org"}, "Enabled %s."
+		c, said = &cobra.Command{Use: "enable EMAIL", Short: "Enable a disabled account", Example: "  tunemesh user enable anna@example.org"},
+			"Enabled %s."
 	}
 	return userChange(a, c, func(*app.Call) (api.UserChange, error) { return api.UserChange{Disabled: &disabled}, nil }, said)
 }

@@ -32,7 +32,8 @@ TUNEMESH_WORKSPACE.`,
   tunemesh workspace add vision anna@example.org --role editor
   tunemesh dataset upload cats.csv --workspace vision`,
 	}
-	group.AddCommand(workspaceList(a), workspaceShow(a), workspaceCreate(a), workspaceAdd(a), workspaceRemove(a), workspaceQuota(a), workspaceDelete(a))
+	group.AddCommand(workspaceList(a), workspaceShow(a), workspaceCreate(a),
+		workspaceAdd(a), workspaceRemove(a), workspaceQuota(a), workspaceDelete(a))
 	return group
 }
 
@@ -45,8 +46,9 @@ func workspaceList(a *app.App) *cobra.Command {
 		RunE: a.Online(func(c *app.Call) error {
 			list, err := c.Mesh.Workspaces(c.Ctx)
 			return app.Listing[api.WorkspaceInfo]{
-				Empty:   "You are not a member of any workspace. Ask an admin of a workspace to add you.",
-				Columns: []table.Column{{Title: "NAME"}, {Title: "YOU ARE"}, {Title: "MEMBERS", Right: true}, {Title: "JOBS RUNNING"}, {Title: "GPU-HOURS THIS MONTH"}, {Title: "STORAGE"}},
+				Empty: "You are not a member of any workspace. Ask an admin of a workspace to add you.",
+				Columns: []table.Column{{Title: "NAME"}, {Title: "YOU ARE"}, {Title: "MEMBERS", Right: true},
+					{Title: "JOBS RUNNING"}, {Title: "GPU-HOURS THIS MONTH"}, {Title: "STORAGE"}},
 				Row: func(w api.WorkspaceInfo) []string {
 					jobs, gpus, storage := usedOf(w)
 					return []string{w.Name, string(w.Role), fmt.Sprint(len(w.Members)), jobs, gpus, storage}
@@ -85,7 +87,8 @@ func printWorkspace(c *app.Call, w api.WorkspaceInfo, err error) error {
 		f := c.Facts()
 		f.Add("Workspace", w.Name)
 		f.Add("You are", string(w.Role))
-		f.Add("Contains", strings.Join([]string{human.Plural(w.Contents.Jobs, "job"), human.Plural(w.Contents.Datasets, "dataset"), human.Plural(w.Contents.Models, "private model")}, ", "))
+		f.Add("Contains", strings.Join([]string{human.Plural(w.Contents.Jobs, "job"),
+			human.Plural(w.Contents.Datasets, "dataset"), human.Plural(w.Contents.Models, "private model")}, ", "))
 		f.Add("Jobs running", jobs)
 		f.Add("GPU-hours this month", gpus)
 		f.Add("Storage", storage)
@@ -233,7 +236,9 @@ func workspaceDelete(a *app.App) *cobra.Command {
 		ValidArgsFunction: a.Complete(app.Workspaces),
 		RunE: a.Online(func(c *app.Call) error {
 			err := c.Mesh.DeleteWorkspace(c.Ctx, c.Args[0])
-			return c.Result(map[string]string{"deleted": c.Args[0]}, err, func() { fmt.Fprintf(c.Err, "Workspace %s is deleted.\n", format.Clean(c.Args[0])) })
+			return c.Result(map[string]string{"deleted": c.Args[0]}, err, func() {
+				fmt.Fprintf(c.Err, "Workspace %s is deleted.\n", format.Clean(c.Args[0]))
+			})
 		}),
 	}
 }

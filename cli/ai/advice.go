@@ -135,7 +135,8 @@ func Applied(c *app.Call, job api.JobDetail, number int) (api.JobDetail, error) 
 		return job, err
 	}
 	if number < 1 || number > len(list) {
-		return job, app.Invalid("see the advice with tunemesh job show "+job.ID, "there is no advice %d on this job: it has %d", number, len(list))
+		return job, app.Invalid("see the advice with tunemesh job show "+job.ID,
+			"there is no advice %d on this job: it has %d", number, len(list))
 	}
 	f := list[number-1]
 	if len(f.ConfigPatch) == 0 {
@@ -153,7 +154,8 @@ func Expected(t api.PlanTime) string {
 	if t.GPUHours > 0 {
 		cost = fmt.Sprintf(", %.1f GPU-hours", max(t.GPUHours, 0.1))
 	}
-	return fmt.Sprintf("about %s of training (%s to %s)%s: %s tokens at %s a second, %s", span(t.Seconds), span(t.AtLeast), span(t.AtMost), cost,
+	return fmt.Sprintf("about %s of training (%s to %s)%s: %s tokens at %s a second, %s",
+		span(t.Seconds), span(t.AtLeast), span(t.AtMost), cost,
 		human.Count(t.Tokens), human.Count(int64(t.TokensPerSec)), t.Basis)
 }
 

@@ -141,7 +141,8 @@ func suggest(c *app.Call, spec api.JobSpec, minutes int) (api.ConfigAdvice, erro
 		return c.Mesh.SuggestConfig(c.Ctx, r)
 	}
 	if c.Preview != nil {
-		p, err := c.Preview(c.Ctx, app.PreviewRequest{File: spec.DatasetID, Name: filepath.Base(spec.DatasetID), Config: spec.Config, Samples: 20})
+		p, err := c.Preview(c.Ctx,
+			app.PreviewRequest{File: spec.DatasetID, Name: filepath.Base(spec.DatasetID), Config: spec.Config, Samples: 20})
 		if err != nil {
 			return api.ConfigAdvice{}, err
 		}

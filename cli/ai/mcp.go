@@ -88,21 +88,25 @@ func mcpServer(c *app.Call, changes bool) *mcp.Server {
 		}
 		return request(id)
 	}
-	read(s, "list_jobs", "List jobs with their state, newest first", func(ctx context.Context, _ nothing) (any, error) { return c.Mesh.Jobs(ctx) })
+	read(s, "list_jobs", "List jobs with their state, newest first",
+		func(ctx context.Context, _ nothing) (any, error) { return c.Mesh.Jobs(ctx) })
 	read(s, "show_job", "Show a job with its stages, errors and metrics", func(ctx context.Context, in oneJob) (any, error) {
 		return about(app.Jobs, in.Job, func(id string) (any, error) { return c.Mesh.Job(ctx, id) })
 	})
 	read(s, "list_datasets", "List the datasets", func(ctx context.Context, _ nothing) (any, error) { return c.Mesh.Datasets(ctx) })
 	read(s, "list_models", "List the base models", func(ctx context.Context, _ nothing) (any, error) { return c.Mesh.Models(ctx) })
-	read(s, "list_nodes", "List the nodes with their hardware and load", func(ctx context.Context, _ nothing) (any, error) { return c.Mesh.Nodes(ctx) })
-	read(s, "detect_task", "Find the task that a dataset is for, and problems in its rows", func(ctx context.Context, in oneDataset) (any, error) {
-		return about(app.Datasets, in.Dataset, func(id string) (any, error) { return c.Mesh.DetectTask(ctx, api.TaskRequest{DatasetID: id}) })
-	})
-	read(s, "suggest_config", "Suggest a base model and settings for a dataset, with the expected time and memory", func(ctx context.Context, in oneDataset) (any, error) {
-		return about(app.Datasets, in.Dataset, func(id string) (any, error) {
-			return c.Mesh.SuggestConfig(ctx, api.ConfigRequest{DatasetID: id, MaxMinutes: in.MaxMinutes})
+	read(s, "list_nodes", "List the nodes with their hardware and load",
+		func(ctx context.Context, _ nothing) (any, error) { return c.Mesh.Nodes(ctx) })
+	read(s, "detect_task", "Find the task that a dataset is for, and problems in its rows",
+		func(ctx context.Context, in oneDataset) (any, error) {
+			return about(app.Datasets, in.Dataset, func(id string) (any, error) { return c.Mesh.DetectTask(ctx, api.TaskRequest{DatasetID: id}) })
 		})
-	})
+	read(s, "suggest_config", "Suggest a base model and settings for a dataset, with the expected time and memory",
+		func(ctx context.Context, in oneDataset) (any, error) {
+			return about(app.Datasets, in.Dataset, func(id string) (any, error) {
+				return c.Mesh.SuggestConfig(ctx, api.ConfigRequest{DatasetID: id, MaxMinutes: in.MaxMinutes})
+			})
+		})
 	read(s, "explain_metrics", "Explain the loss curve of a job's training", func(ctx context.Context, in oneJob) (any, error) {
 		return about(app.Jobs, in.Job, func(id string) (any, error) { return c.Mesh.ExplainMetrics(ctx, api.MetricsRequest{JobID: id}) })
 	})
@@ -121,33 +125,35 @@ func mcpServer(c *app.Call, changes bool) *mcp.Server {
 // changingTools adds the tools that change something, each after the user's confirmation.
 func changingTools(c *app.Call, s *mcp.Server) {
 	asked := new(sync.Map) // the changes that the user has not yet decided, by the id of the question
-	change(s, asked, "submit_job", "Submit a job that tunes a model on a dataset. The user must confirm it.", func(ctx context.Context, in newJob) (string, func() (any, error), error) {
-		id, err := c.Find(app.Datasets, in.Dataset)
-		if err != nil {
-			return "", nil, err
-		}
-		spec := api.JobSpec{Name: in.Name, DatasetID: id}
-		if len(in.Config) > 0 {
-			if spec.Config, err = json.Marshal(in.Config); err != nil {
+	change(s, asked, "submit_job", "Submit a job that tunes a model on a dataset. The user must confirm it.",
+		func(ctx context.Context, in newJob) (string, func() (any, error), error) {
+			id, err := c.Find(app.Datasets, in.Dataset)
+			if err != nil {
 				return "", nil, err
 			}
-		}
-		if err := jobconfig.CheckConfig(spec); err != nil {
-			return "", nil, err
-		}
-		what := fmt.Sprintf("Submit a job on the dataset %s with these settings: %s", id, spec.Config)
-		if len(spec.Config) == 0 {
-			what = fmt.Sprintf("Submit a job on the dataset %s with automatic settings", id)
-		}
-		return what, func() (any, error) { return c.Mesh.SubmitJob(ctx, spec) }, nil
-	})
-	change(s, asked, "cancel_job", "Cancel a job. The user must confirm it.", func(ctx context.Context, in oneJob) (string, func() (any, error), error) {
-		id, err := c.Find(app.Jobs, in.Job)
-		if err != nil {
-			return "", nil, err
-		}
-		return "Cancel the job " + id, func() (any, error) { return c.Mesh.CancelJob(ctx, id, "cancelled through MCP") }, nil
-	})
+			spec := api.JobSpec{Name: in.Name, DatasetID: id}
+			if len(in.Config) > 0 {
+				if spec.Config, err = json.Marshal(in.Config); err != nil {
+					return "", nil, err
+				}
+			}
+			if err := jobconfig.CheckConfig(spec); err != nil {
+				return "", nil, err
+			}
+			what := fmt.Sprintf("Submit a job on the dataset %s with these settings: %s", id, spec.Config)
+			if len(spec.Config) == 0 {
+				what = fmt.Sprintf("Submit a job on the dataset %s with automatic settings", id)
+			}
+			return what, func() (any, error) { return c.Mesh.SubmitJob(ctx, spec) }, nil
+		})
+	change(s, asked, "cancel_job", "Cancel a job. The user must confirm it.",
+		func(ctx context.Context, in oneJob) (string, func() (any, error), error) {
+			id, err := c.Find(app.Jobs, in.Job)
+			if err != nil {
+				return "", nil, err
+			}
+			return "Cancel the job " + id, func() (any, error) { return c.Mesh.CancelJob(ctx, id, "cancelled through MCP") }, nil
+		})
 }
 
 // read adds a tool that changes nothing.
@@ -161,29 +167,31 @@ func read[In any](s *mcp.Server, name, description string, run func(context.Cont
 // change adds a tool that changes something. prepare says what, in words, and returns how. It is done only
 // if the user accepts exactly that in a dialog of the client. The model has no part in it: it chooses the
 // arguments of a call, but the client asks the user and then calls again with the answer.
-func change[In any](s *mcp.Server, asked *sync.Map, name, description string, prepare func(context.Context, In) (string, func() (any, error), error)) {
+func change[In any](s *mcp.Server, asked *sync.Map, name, description string,
+	prepare func(context.Context, In) (string, func() (any, error), error)) {
 	const question = "confirm"
-	mcp.AddTool(s, &mcp.Tool{Name: name, Description: description}, func(ctx context.Context, r *mcp.CallToolRequest, in In) (*mcp.CallToolResult, any, error) {
-		what, do, err := prepare(ctx, in)
-		if err != nil {
-			return nil, nil, plainError(err)
-		}
-		if r.Params.RequestState == "" {
-			id := rand.Text()
-			asked.Store(id, what)
-			return &mcp.CallToolResult{RequestState: id, InputRequests: mcp.InputRequestMap{
-				question: &mcp.ElicitParams{Message: what + "?", RequestedSchema: json.RawMessage(`{"type":"object","properties":{}}`)},
-			}}, nil, nil
-		}
-		if about, _ := asked.LoadAndDelete(r.Params.RequestState); about != what { // an answer counts once
-			return nil, nil, errors.New("nothing was changed, because the user was not asked about this change")
-		}
-		answer, ok := r.Params.InputResponses[question].(*mcp.ElicitResult)
-		if !ok || answer.Action != "accept" {
-			return nil, nil, errors.New("nothing was changed, because the user did not accept it")
-		}
-		return document(do())
-	})
+	mcp.AddTool(s, &mcp.Tool{Name: name, Description: description},
+		func(ctx context.Context, r *mcp.CallToolRequest, in In) (*mcp.CallToolResult, any, error) {
+			what, do, err := prepare(ctx, in)
+			if err != nil {
+				return nil, nil, plainError(err)
+			}
+			if r.Params.RequestState == "" {
+				id := rand.Text()
+				asked.Store(id, what)
+				return &mcp.CallToolResult{RequestState: id, InputRequests: mcp.InputRequestMap{
+					question: &mcp.ElicitParams{Message: what + "?", RequestedSchema: json.RawMessage(`{"type":"object","properties":{}}`)},
+				}}, nil, nil
+			}
+			if about, _ := asked.LoadAndDelete(r.Params.RequestState); about != what { // an answer counts once
+				return nil, nil, errors.New("nothing was changed, because the user was not asked about this change")
+			}
+			answer, ok := r.Params.InputResponses[question].(*mcp.ElicitResult)
+			if !ok || answer.Action != "accept" {
+				return nil, nil, errors.New("nothing was changed, because the user did not accept it")
+			}
+			return document(do())
+		})
 }
 
 // document returns the outcome of a tool as JSON.

@@ -179,7 +179,8 @@ func explainNetwork(err error) *Error {
 	case byName:
 		f.Title = fmt.Sprintf("unknown host %s", dns.Name)
 	case errors.As(err, &unknownCA), errors.As(err, &wrongHost):
-		f.Title, f.Hint = "the certificate of the server"+where+" is not trusted", "check the address, or set SSL_CERT_FILE to the certificates to trust"
+		f.Title, f.Hint = "the certificate of the server"+where+" is not trusted",
+			"check the address, or set SSL_CERT_FILE to the certificates to trust"
 	case errors.Is(err, syscall.ECONNREFUSED):
 		f.Title = "no server responds" + where
 	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &ne) && ne.Timeout():

@@ -29,7 +29,8 @@ type Kind struct {
 type Named struct{ ID, Name, Note, Label string }
 
 // KindOf returns the kind of the things that list returns.
-func KindOf[T any](what string, full *regexp.Regexp, list func(*client.Client, context.Context) ([]T, error), name func(*Call, T) Named) Kind {
+func KindOf[T any](what string, full *regexp.Regexp,
+	list func(*client.Client, context.Context) ([]T, error), name func(*Call, T) Named) Kind {
 	return KindIn(what, full, func(c *Call) ([]T, error) { return list(c.Mesh, c.Ctx) }, name)
 }
 
@@ -132,7 +133,8 @@ func (c *Call) Find(k Kind, word string) (string, error) {
 	if k.wholeNames {
 		for _, n := range all {
 			if startOfID(n.ID) || start(n.Name) {
-				return "", Invalid("write the whole name, or the id", "%q is only the start of the %s %s", Clip(word), k.what, Clip(cmp.Or(n.Name, n.ID)))
+				return "", Invalid("write the whole name, or the id", "%q is only the start of the %s %s",
+					Clip(word), k.what, Clip(cmp.Or(n.Name, n.ID)))
 			}
 		}
 	}
@@ -141,9 +143,11 @@ func (c *Call) Find(k Kind, word string) (string, error) {
 }
 
 func ambiguous(k Kind, word string, found []Named) error {
-	f := &Error{Code: ExitUsage, Title: fmt.Sprintf("%q can mean %s", Clip(word), human.Plural(len(found), k.what)), Hint: "write more of the name, or the id"}
+	f := &Error{Code: ExitUsage, Title: fmt.Sprintf("%q can mean %s", Clip(word), human.Plural(len(found), k.what)),
+		Hint: "write more of the name, or the id"}
 	for _, n := range found[:min(len(found), mostCandidates)] {
-		f.Fields = append(f.Fields, api.FieldError{Field: n.ID, Message: strings.TrimPrefix(format.Cut(format.Clean(n.Name), 40)+", "+n.Note, ", ")})
+		f.Fields = append(f.Fields,
+			api.FieldError{Field: n.ID, Message: strings.TrimPrefix(format.Cut(format.Clean(n.Name), 40)+", "+n.Note, ", ")})
 	}
 	if more := len(found) - mostCandidates; more > 0 {
 		f.Fields = append(f.Fields, api.FieldError{Field: "...", Message: fmt.Sprintf("and %d more", more)})
@@ -172,5 +176,6 @@ func (c *Call) FindDataset(word string) (string, error) {
 
 // NoData returns the error for a name that is neither a file nor a dataset.
 func NoData(name string) error {
-	return Invalid("check the path, or list the uploaded datasets with `tunemesh dataset list`", "%s is neither a file nor a dataset in the mesh", Clip(name))
+	return Invalid("check the path, or list the uploaded datasets with `tunemesh dataset list`",
+		"%s is neither a file nor a dataset in the mesh", Clip(name))
 }

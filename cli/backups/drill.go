@@ -72,7 +72,8 @@ func runDrill(c *app.Call, chosen chosenBackup) error {
 	files, err := rehearse(c, copied.Context, f, &out)
 	out.Seconds = time.Since(start).Seconds()
 	if err = errors.Join(err, copied.Stop()); err != nil {
-		return &app.Error{Code: app.ExitJobFailed, Title: fmt.Sprintf("backup %s does not work: %s", name, app.Explain(err).Title), Hint: "try an older one from `tunemesh backup list`, and make a new one with `tunemesh backup now`", Cause: err}
+		return &app.Error{Code: app.ExitJobFailed, Title: fmt.Sprintf("backup %s does not work: %s", name, app.Explain(err).Title),
+			Hint: "try an older one from `tunemesh backup list`, and make a new one with `tunemesh backup now`", Cause: err}
 	}
 	sample, err := stillReferred(c, files, &out)
 	if err != nil {
@@ -123,7 +124,8 @@ func rehearse(c *app.Call, target app.Context, f *os.File, out *drill) ([]owned,
 		return nil, err
 	}
 	for _, d := range datasets[:min(len(datasets), drillOwners)] {
-		files = append(files, owned{"dataset " + d.ID, []api.Artifact{{Name: d.Name, Bucket: api.BucketDatasets, Key: d.Key, Size: d.Size, SHA256: d.SHA256}}})
+		files = append(files,
+			owned{"dataset " + d.ID, []api.Artifact{{Name: d.Name, Bucket: api.BucketDatasets, Key: d.Key, Size: d.Size, SHA256: d.SHA256}}})
 	}
 	models, err := mesh.Models(c.Ctx)
 	if err != nil {
@@ -148,7 +150,8 @@ func rehearse(c *app.Call, target app.Context, f *os.File, out *drill) ([]owned,
 		files = append(files, of)
 	}
 	out.Jobs, out.Datasets, out.Models = len(jobs), len(datasets), len(models)
-	for what, counts := range map[string][2]int{"jobs": {len(jobs), summary.Rows["jobs"]}, "datasets": {len(datasets), summary.Rows["datasets"]}, "models": {len(models), summary.Rows["models"]}} {
+	for what, counts := range map[string][2]int{"jobs": {len(jobs), summary.Rows["jobs"]},
+		"datasets": {len(datasets), summary.Rows["datasets"]}, "models": {len(models), summary.Rows["models"]}} {
 		if counts[0] != counts[1] {
 			return nil, fmt.Errorf("after the restore there are %d %s, want %d", counts[0], what, counts[1])
 		}
@@ -192,7 +195,8 @@ func printDrill(c *app.Call, d drill) error {
 		f := c.Facts()
 		f.Add("Backup", fmt.Sprintf("%s, taken %s", d.Backup, c.When(d.TakenAt)))
 		f.Add("Restored", "into a throw-away mesh in "+human.Seconds(d.Seconds))
-		f.Add("Found", strings.Join([]string{human.Plural(d.Jobs, "job"), human.Plural(d.Datasets, "dataset"), human.Plural(d.Models, "model"), human.Plural(d.Nodes, "node"), human.Plural(len(d.Tokens), "token") + tokenNames(d.Tokens)}, ", "))
+		f.Add("Found", strings.Join([]string{human.Plural(d.Jobs, "job"), human.Plural(d.Datasets, "dataset"),
+			human.Plural(d.Models, "model"), human.Plural(d.Nodes, "node"), human.Plural(len(d.Tokens), "token") + tokenNames(d.Tokens)}, ", "))
 		f.Add("Files", drillFilesText(d))
 		f.Print()
 		for _, m := range d.Missing[:min(len(d.Missing), 10)] {
@@ -203,7 +207,8 @@ func printDrill(c *app.Call, d drill) error {
 		}
 	})
 	if err == nil && !d.Works {
-		return &app.Error{Code: app.ExitJobFailed, Silent: c.JSON, Title: "the state can be restored, but files that it refers to are missing in the object store", Hint: "restore them from the copy of the buckets: see docs/cluster.md#backups"}
+		return &app.Error{Code: app.ExitJobFailed, Silent: c.JSON, Title: "the state can be restored, but files that it refers to are missing in the object store",
+			Hint: "restore them from the copy of the buckets: see docs/cluster.md#backups"}
 	}
 	return err
 }

@@ -108,7 +108,8 @@ func openBackup(c *app.Call, chosen chosenBackup) (out *os.File, name string, er
 		const hint = "use the key file that the schedule had when the backup was made"
 		return nil, "", app.Invalid(hint, "%s does not decrypt backup %s", app.Clip(chosen.keyFile), app.Clip(name))
 	case err != nil:
-		return nil, "", app.Invalid("choose another one from `tunemesh backup list`", "backup %s is damaged or was changed: %s", app.Clip(name), err)
+		return nil, "", app.Invalid("choose another one from `tunemesh backup list`",
+			"backup %s is damaged or was changed: %s", app.Clip(name), err)
 	}
 	return out, name, nil
 }
@@ -122,7 +123,8 @@ func findBackup(c *app.Call, word string) (string, error) {
 	found := slices.DeleteFunc(list.Items, func(b api.Backup) bool { return !strings.HasPrefix(b.Name, word) })
 	switch {
 	case len(found) == 0 && word == "":
-		return "", app.Invalid("a backup in a folder can be given as a file: tunemesh backup restore FILE", "there are no backups in the object store")
+		return "", app.Invalid("a backup in a folder can be given as a file: tunemesh backup restore FILE",
+			"there are no backups in the object store")
 	case len(found) == 0:
 		return "", app.Invalid("list them with `tunemesh backup list`", "there is no backup %q, and no such file", app.Clip(word))
 	case len(found) > 1 && word != "":

@@ -48,7 +48,8 @@ With --json: api.BackupStatus.`,
 				return err
 			}
 			change := api.BackupScheduleChange{
-				Every: app.Given(c, "every", app.ShortDuration(every)), Bucket: app.Given(c, "bucket", s.Bucket), Folder: app.Given(c, "folder", s.Folder),
+				Every:  app.Given(c, "every", app.ShortDuration(every)),
+				Bucket: app.Given(c, "bucket", s.Bucket), Folder: app.Given(c, "folder", s.Folder),
 				KeepDays: app.Given(c, "keep-days", s.KeepDays), KeepWeeks: app.Given(c, "keep-weeks", s.KeepWeeks),
 			}
 			if off {
@@ -82,7 +83,8 @@ With --json: api.BackupStatus.`,
 	f.BoolVar(&s.Bucket, "bucket", true, "store backups in the bucket backups of the object store")
 	f.StringVar(&s.Folder, "folder", "", "also store backups in this `FOLDER` on the servers; empty for none")
 	app.NaturalVar(c, &s.KeepDays, "keep-days", api.FirstBackupSchedule.KeepDays, "keep one backup a day for this many days")
-	app.NaturalVar(c, &s.KeepWeeks, "keep-weeks", api.FirstBackupSchedule.KeepWeeks, "keep one backup a week for this many weeks; with 0 for both, all backups are kept")
+	app.NaturalVar(c, &s.KeepWeeks, "keep-weeks", api.FirstBackupSchedule.KeepWeeks,
+		"keep one backup a week for this many weeks; with 0 for both, all backups are kept")
 	f.BoolVar(&off, "off", false, "make no more scheduled backups; those that exist stay")
 	return c
 }
@@ -96,7 +98,8 @@ func backupRecipients(c *app.Call, s api.BackupSchedule, keyFile string, given [
 	case len(given) > 0:
 		return given, nil
 	case keyFile == "" && len(s.Recipients) == 0 && s.Every != "":
-		return nil, app.Invalid("add --key-file tunemesh-backup.key; it is created if it does not exist", "backups contain the cluster's keys, so they need a key to encrypt them")
+		return nil, app.Invalid("add --key-file tunemesh-backup.key; it is created if it does not exist",
+			"backups contain the cluster's keys, so they need a key to encrypt them")
 	case keyFile == "":
 		return nil, nil
 	}

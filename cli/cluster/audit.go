@@ -96,13 +96,15 @@ func printAudit(c *app.Call, list []api.AuditEntry, more bool) {
 		c.Println("No entries match.")
 		return
 	}
-	t := table.Table{Columns: []table.Column{{Title: "TIME"}, {Title: "WHO", Shrink: 8}, {Title: "ACTION", Shrink: 10}, {Title: "OBJECT", Shrink: 12}, {Title: "RESULT"}, {Title: "FROM", Shrink: 8}}}
+	t := table.Table{Columns: []table.Column{{Title: "TIME"}, {Title: "WHO", Shrink: 8},
+		{Title: "ACTION", Shrink: 10}, {Title: "OBJECT", Shrink: 12}, {Title: "RESULT"}, {Title: "FROM", Shrink: 8}}}
 	for _, e := range list {
 		result := e.Result
 		if e.Count > 1 {
 			result += fmt.Sprintf(" (%d times)", e.Count)
 		}
-		t.Row(e.At.In(c.Location()).Format(time.DateTime), cmp.Or(e.Name, e.UserID, e.TokenID, "unknown"), e.Action, cmp.Or(e.Object, "-"), result, cmp.Or(e.Address, "-"))
+		t.Row(e.At.In(c.Location()).Format(time.DateTime), cmp.Or(e.Name, e.UserID, e.TokenID, "unknown"),
+			e.Action, cmp.Or(e.Object, "-"), result, cmp.Or(e.Address, "-"))
 	}
 	c.Table(&t)
 	if more {
@@ -183,7 +185,8 @@ func readExport(file string) (map[uint64]string, error) {
 		case errors.Is(err, io.EOF) && len(out) > 0:
 			return out, nil
 		case err != nil || e.Seq == 0 || e.Hash != e.Sum():
-			return nil, app.Invalid("give a file that `tunemesh audit export` wrote", "%s: line %d is not an unchanged entry of an audit log", file, len(out)+1)
+			return nil, app.Invalid("give a file that `tunemesh audit export` wrote",
+				"%s: line %d is not an unchanged entry of an audit log", file, len(out)+1)
 		}
 		out[e.Seq] = e.Hash
 	}

@@ -30,7 +30,8 @@ as a follower and can vote once it has caught up.`,
 		Example: `  tunemesh cluster peers
   tunemesh cluster transfer-leader s2`,
 	}
-	group.AddCommand(clusterPeers(a), clusterGossip(a), clusterRemove(a), clusterTransfer(a), clusterLeave(a), clusterSettings(a), clusterOpenID(a), clusterRotateGossipKey(a))
+	group.AddCommand(clusterPeers(a), clusterGossip(a), clusterRemove(a), clusterTransfer(a),
+		clusterLeave(a), clusterSettings(a), clusterOpenID(a), clusterRotateGossipKey(a))
 	group.AddCommand(clusterRecover(a))
 	return group
 }
@@ -45,7 +46,8 @@ func clusterPeers(a *app.App) *cobra.Command {
 		RunE: a.Online(func(c *app.Call) error {
 			list, err := c.Mesh.Peers(c.Ctx)
 			return app.Listing[api.Peer]{
-				Columns: []table.Column{{Title: "NAME", Shrink: 8}, {Title: "ID"}, {Title: "ROLE"}, {Title: "VOTER"}, {Title: "REACHABLE"}, {Title: "LAG", Right: true}, {Title: "URL", Shrink: 16}, {Title: "VERSION", Shrink: 6}},
+				Columns: []table.Column{{Title: "NAME", Shrink: 8}, {Title: "ID"}, {Title: "ROLE"}, {Title: "VOTER"},
+					{Title: "REACHABLE"}, {Title: "LAG", Right: true}, {Title: "URL", Shrink: 16}, {Title: "VERSION", Shrink: 6}},
 				Row: func(p api.Peer) []string {
 					role, votes := app.If(p.Leader, "leader", "follower"), app.If(p.Suffrage == api.Voter, "yes", "not yet")
 					if p.Replica {
@@ -71,7 +73,8 @@ With --json: api.Gossip.`,
 		RunE: a.Online(func(c *app.Call) error {
 			g, err := c.Mesh.Gossip(c.Ctx)
 			return c.Result(g, err, func() {
-				t := table.Table{Columns: []table.Column{{Title: "NAME", Shrink: 8}, {Title: "ID"}, {Title: "ROLE"}, {Title: "GOSSIP"}, {Title: "GPUS"}}}
+				t := table.Table{Columns: []table.Column{{Title: "NAME", Shrink: 8},
+					{Title: "ID"}, {Title: "ROLE"}, {Title: "GOSSIP"}, {Title: "GPUS"}}}
 				for _, k := range g.Members {
 					gpus := "-"
 					if k.GPUs != nil {

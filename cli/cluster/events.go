@@ -92,7 +92,8 @@ func (p *changePrinter) print(change api.Change) error {
 		return nil
 	}
 	kind := strings.TrimSuffix(string(change.Topic), "s")
-	_, err := fmt.Fprintf(p.c.Out, "%s  %s  %s: %s\n", p.c.Screen.Style.Faint(p.c.Now().Format("15:04:05")), format.Fit(kind, 7), format.Clean(what), format.Clean(text))
+	_, err := fmt.Fprintf(p.c.Out, "%s  %s  %s: %s\n",
+		p.c.Screen.Style.Faint(p.c.Now().Format("15:04:05")), format.Fit(kind, 7), format.Clean(what), format.Clean(text))
 	return err
 }
 

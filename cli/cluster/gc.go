@@ -72,13 +72,15 @@ With --json: api.Garbage.`,
 // printGarbage prints what was removed, or what the command again would remove.
 func printGarbage(c *app.Call, g api.Garbage, again string) {
 	if g.UnknownFiles > 0 {
-		defer fmt.Fprintf(c.Err, "%s of unknown jobs stay (%s): they may belong to another mesh, or to a backup.\n", human.Plural(g.UnknownFiles, "file"), human.Bytes(g.UnknownBytes))
+		defer fmt.Fprintf(c.Err, "%s of unknown jobs stay (%s): they may belong to another mesh, or to a backup.\n",
+			human.Plural(g.UnknownFiles, "file"), human.Bytes(g.UnknownBytes))
 	}
 	if len(g.Items) == 0 {
 		c.Println("Nothing to remove.")
 		return
 	}
-	t := table.Table{Columns: []table.Column{{Title: "WHAT"}, {Title: "ID"}, {Title: "WHY", Shrink: 16}, {Title: "FILES", Right: true}, {Title: "SIZE", Right: true}}}
+	t := table.Table{Columns: []table.Column{{Title: "WHAT"}, {Title: "ID"},
+		{Title: "WHY", Shrink: 16}, {Title: "FILES", Right: true}, {Title: "SIZE", Right: true}}}
 	for _, i := range g.Items {
 		t.Row(i.Kind, i.ID, i.Reason, human.Count(i.Files), human.Bytes(i.Bytes))
 	}

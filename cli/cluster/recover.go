@@ -58,7 +58,8 @@ func printRecovery(c *app.Call, r app.Recovery) error {
 		f := c.Facts()
 		f.Add("Server", r.Server.Name+" ("+r.Server.ID+")")
 		f.Add("Last entry", fmt.Sprintf("term %d, index %d", r.LastTerm, r.LastIndex))
-		f.Add("Contents", fmt.Sprintf("%s, %s, %s", human.Plural(r.OpenJobs, "unfinished job"), human.Plural(r.Attempts, "running attempt"), human.Plural(r.Datasets, "dataset")))
+		f.Add("Contents", fmt.Sprintf("%s, %s, %s",
+			human.Plural(r.OpenJobs, "unfinished job"), human.Plural(r.Attempts, "running attempt"), human.Plural(r.Datasets, "dataset")))
 		f.Print()
 		c.Println("\nUnreachable servers")
 		t := table.Table{Columns: []table.Column{{Title: "NAME", Shrink: 8}, {Title: "ID"}, {Title: "VOTER"}, {Title: "URL", Shrink: 16}}}

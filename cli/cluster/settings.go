@@ -159,7 +159,8 @@ func describeLimits(l api.RateLimits) string {
 		}
 		return fmt.Sprintf("%d %s", n, what)
 	}
-	return strings.Join([]string{text(l.Requests, "requests"), text(l.Jobs, "job submissions"), text(l.AI, "AI requests")}, ", ") + " a minute for each user"
+	return strings.Join([]string{text(l.Requests, "requests"), text(l.Jobs, "job submissions"), text(l.AI, "AI requests")}, ", ") +
+		" a minute for each user"
 }
 
 func describeRetention(r api.Retention) string {

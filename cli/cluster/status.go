@@ -61,7 +61,8 @@ func printStatus(c *app.Call, s api.Status) {
 }
 
 func printServers(c *app.Call, s api.Status) {
-	t := table.Table{Columns: []table.Column{{Title: "SERVER", Shrink: 8}, {Title: "ROLE"}, {Title: "VERSION", Shrink: 6}, {Title: "DISK FREE", Right: true}, {Title: "CERTIFICATE"}, {Title: "URL", Shrink: 16}}}
+	t := table.Table{Columns: []table.Column{{Title: "SERVER", Shrink: 8}, {Title: "ROLE"},
+		{Title: "VERSION", Shrink: 6}, {Title: "DISK FREE", Right: true}, {Title: "CERTIFICATE"}, {Title: "URL", Shrink: 16}}}
 	for _, server := range s.Servers {
 		role, free, until := "follower", "-", "-"
 		switch {
@@ -136,7 +137,8 @@ func responses(s api.Status, reason func(api.ServerStatus) string) string {
 }
 
 func storeLine(s api.Status) string {
-	line := cmp.Or(s.Stores.S3.Endpoint, "embedded in the server") + ", " + responses(s, func(r api.ServerStatus) string { return r.ObjectStore })
+	line := cmp.Or(s.Stores.S3.Endpoint, "embedded in the server") + ", " +
+		responses(s, func(r api.ServerStatus) string { return r.ObjectStore })
 	var bytes, objects int64
 	for _, b := range s.Buckets {
 		bytes, objects = bytes+b.Bytes, objects+b.Objects
@@ -163,7 +165,8 @@ func backupLine(c *app.Call, b api.BackupStatus) string {
 	case b.Last == nil:
 		line += "; none yet"
 	default:
-		line += fmt.Sprintf("; last %s, %s, in the %s", ago(b.Last.TakenAt, c.Now()), human.Bytes(b.Last.Bytes), strings.Join(b.Last.Places, " and the "))
+		line += fmt.Sprintf("; last %s, %s, in the %s",
+			ago(b.Last.TakenAt, c.Now()), human.Bytes(b.Last.Bytes), strings.Join(b.Last.Places, " and the "))
 	}
 	if b.Failure != "" {
 		line += "; failing"

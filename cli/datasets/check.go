@@ -73,7 +73,8 @@ func printCheck(c *app.Call, check api.DatasetCheck) {
 		return
 	}
 	c.Println()
-	t := table.Table{Columns: []table.Column{{Title: "ROW", Right: true}, {Title: "USED"}, {Title: "THE ROW", Shrink: 24, Keep: true}, {Title: "TEXT", Shrink: 16}}}
+	t := table.Table{Columns: []table.Column{{Title: "ROW", Right: true}, {Title: "USED"},
+		{Title: "THE ROW", Shrink: 24, Keep: true}, {Title: "TEXT", Shrink: 16}}}
 	for _, r := range check.Items {
 		used := app.If(r.LeftOut, "no", "yes")
 		var about []string

@@ -78,8 +78,9 @@ func datasetList(a *app.App) *cobra.Command {
 		RunE: a.Online(func(c *app.Call) error {
 			list, err := c.Mesh.Datasets(c.Ctx)
 			return app.Listing[api.Dataset]{
-				Empty:   "No datasets yet. Upload one: tunemesh dataset upload FILE",
-				Columns: []table.Column{{Title: "ID"}, {Title: "NAME", Shrink: 12}, {Title: "FORMAT"}, {Title: "SIZE", Right: true}, {Title: "BY", Shrink: 8}, {Title: "AGE", Right: true}},
+				Empty: "No datasets yet. Upload one: tunemesh dataset upload FILE",
+				Columns: []table.Column{{Title: "ID"}, {Title: "NAME", Shrink: 12}, {Title: "FORMAT"},
+					{Title: "SIZE", Right: true}, {Title: "BY", Shrink: 8}, {Title: "AGE", Right: true}},
 				Row: func(d api.Dataset) []string {
 					return []string{d.ID, d.Name, d.Format, human.Bytes(d.Size), d.Owner.Name, c.Age(d.CreatedAt)}
 				},

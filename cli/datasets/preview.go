@@ -102,7 +102,9 @@ func showPreview(c *app.Call, p *contract.Preview) {
 	f := c.Facts()
 	f.Add("Format", p.Format)
 	f.Add("Task", p.Task+" ("+p.TaskWhy+")")
-	f.Add("Columns", strings.Join(slices.Compact(slices.DeleteFunc(append([]string{p.InputColumn, p.ContextColumn, p.LabelColumn}, p.ChatColumns...), func(s string) bool { return s == "" })), ", "))
+	f.Add("Columns",
+		strings.Join(slices.Compact(slices.DeleteFunc(append([]string{p.InputColumn, p.ContextColumn, p.LabelColumn}, p.ChatColumns...),
+			func(s string) bool { return s == "" })), ", "))
 	f.AddIf(p.SplitColumn != "", "Split", fmt.Sprintf("as %q says", p.SplitColumn))
 	f.Add("Template", p.Template)
 	f.AddIf(len(p.Labels) > 0, "Labels", human.Count(len(p.Labels)))
@@ -115,7 +117,8 @@ func showPreview(c *app.Call, p *contract.Preview) {
 		about := app.If(p.Estimated, "about ", "")
 		each := app.If(p.Task == "preference", "%s, %s a row on average, %s at most with one answer", "%s, %s on average, %s at most")
 		f.Add("Tokens", about+fmt.Sprintf(each, human.Count(p.Tokens), human.Count(p.Tokens/p.Samples), human.Count(p.MaxTokens)))
-		f.Add("Trained on", about+fmt.Sprintf("%s tokens, %s", human.Count(p.LossTokens), human.Percent(float64(p.LossTokens)/float64(max(p.Tokens, 1)))))
+		f.Add("Trained on",
+			about+fmt.Sprintf("%s tokens, %s", human.Count(p.LossTokens), human.Percent(float64(p.LossTokens)/float64(max(p.Tokens, 1)))))
 	}
 	limit := "no limit"
 	if p.TokenLimit > 0 {

@@ -40,8 +40,9 @@ func FetchFolder(c *app.Call, name string, files []api.Artifact, dir string) err
 		return nil
 	}
 	if app.IsDiskFull(err) {
-		return &app.Error{Code: app.ExitInternal, Cause: err, Title: fmt.Sprintf("the disk is full: %s needs %s", app.Clip(name), human.Bytes(app.TotalSize(files))),
-			Hint: fmt.Sprintf("free some space and run the command again, which continues; the finished files are in %s", part)}
+		return &app.Error{Code: app.ExitInternal, Cause: err,
+			Title: fmt.Sprintf("the disk is full: %s needs %s", app.Clip(name), human.Bytes(app.TotalSize(files))),
+			Hint:  fmt.Sprintf("free some space and run the command again, which continues; the finished files are in %s", part)}
 	}
 	return err
 }

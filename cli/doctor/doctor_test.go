@@ -36,7 +36,9 @@ func goodStep(context.Context) (trial.Result, error) {
 func examine(t *testing.T, change func(*examiner, *api.Capability)) diagnosis {
 	t.Helper()
 	c := fit()
-	e := examiner{dir: t.TempDir(), root: fstest.MapFS{}, step: goodStep, isolation: func(context.Context, string) api.Isolation { return api.Isolation{Level: api.IsolationFull} }}
+	e := examiner{dir: t.TempDir(), root: fstest.MapFS{}, step: goodStep, isolation: func(context.Context, string) api.Isolation {
+		return api.Isolation{Level: api.IsolationFull}
+	}}
 	if change != nil {
 		change(&e, &c)
 	}
@@ -71,8 +73,10 @@ func TestDoctorReportsEachProblemOfAMachineWithAHint(t *testing.T) {
 		"full disk":    {func(_ *examiner, c *api.Capability) { c.DiskBytes = 1 << 30 }, "disk", statusFailed, "--data-dir"},
 		"little disk":  {func(_ *examiner, c *api.Capability) { c.DiskBytes = 10 << 30 }, "disk", statusWarning, "small models"},
 		"small memory": {func(_ *examiner, c *api.Capability) { c.MemoryBytes = 1 << 30 }, "memory", statusWarning, "smallest models"},
-		"no engine":    {func(_ *examiner, c *api.Capability) { c.Engines[0].Available = false }, "engines", statusFailed, "tunemesh engine list"},
-		"no driver":    {func(e *examiner, _ *api.Capability) { e.root = card }, "gpu", statusWarning, "1 NVIDIA card(s) installed, but without a working driver"},
+		"no engine": {func(_ *examiner, c *api.Capability) { c.Engines[0].Available = false },
+			"engines", statusFailed, "tunemesh engine list"},
+		"no driver": {func(e *examiner, _ *api.Capability) { e.root = card }, "gpu",
+			statusWarning, "1 NVIDIA card(s) installed, but without a working driver"},
 		"no isolation": {func(e *examiner, _ *api.Capability) {
 			e.isolation = func(context.Context, string) api.Isolation {
 				return api.Isolation{Level: api.IsolationNone, Detail: "a stage can read all files"}
@@ -109,7 +113,8 @@ func TestDoctorReportsEachProblemOfAMachineWithAHint(t *testing.T) {
 func TestADifferentClockIsReportedWithAHint(t *testing.T) {
 	noon := time.Date(2026, 11, 24, 12, 0, 0, 0, time.UTC)
 	for skew, want := range map[time.Duration]string{
-		0: statusOK, 900 * time.Millisecond: statusOK, -1900 * time.Millisecond: statusOK, 5 * time.Second: statusWarning, -29 * time.Second: statusWarning,
+		0: statusOK, 900 * time.Millisecond: statusOK, -1900 * time.Millisecond: statusOK,
+		5 * time.Second: statusWarning, -29 * time.Second: statusWarning,
 		31 * time.Second: statusFailed, -time.Hour: statusFailed,
 	} {
 		f := checkClock(noon.Add(skew), noon, "https://cp1")
@@ -185,17 +190,20 @@ func TestDoctorReportsEachConnectionProblemWithAHint(t *testing.T) {
 		words        string
 		joinsAllSame bool // the agent joins despite the problem
 	}{
-		"all well":            {stand: &stand{}, token: "tm_a_b", check: "store", want: statusOK, words: "written, read back and deleted", joinsAllSame: true},
-		"one cut upload":      {stand: &stand{cuts: 1}, token: "tm_a_b", check: "store", want: statusOK, words: "written", joinsAllSame: true},
-		"all uploads cut":     {stand: &stand{cuts: 100}, token: "tm_a_b", check: "store", want: statusFailed, words: "PUT"},
-		"unreachable store":   {stand: &stand{store: gone}, token: "tm_a_b", check: "store", want: statusFailed, words: "--s3-public-endpoint"},
-		"corrupting store":    {stand: &stand{corrupt: true}, token: "tm_a_b", check: "store", want: statusFailed, words: "the object changed in the store"},
+		"all well": {stand: &stand{}, token: "tm_a_b", check: "store",
+			want: statusOK, words: "written, read back and deleted", joinsAllSame: true},
+		"one cut upload":    {stand: &stand{cuts: 1}, token: "tm_a_b", check: "store", want: statusOK, words: "written", joinsAllSame: true},
+		"all uploads cut":   {stand: &stand{cuts: 100}, token: "tm_a_b", check: "store", want: statusFailed, words: "PUT"},
+		"unreachable store": {stand: &stand{store: gone}, token: "tm_a_b", check: "store", want: statusFailed, words: "--s3-public-endpoint"},
+		"corrupting store": {stand: &stand{corrupt: true}, token: "tm_a_b",
+			check: "store", want: statusFailed, words: "the object changed in the store"},
 		"bad token":           {stand: &stand{probe: 401}, token: "tm_a_b", check: "store", want: statusFailed, words: "token create"},
 		"store of the server": {stand: &stand{probe: 500}, token: "tm_a_b", check: "store", want: statusFailed, words: "for some reason"},
 		"no token":            {stand: &stand{}, check: "store", want: statusWarning, words: "--token", joinsAllSame: true},
-		"not ready":           {stand: &stand{status: 503, probe: 503}, token: "tm_a_b", check: "server", want: statusWarning, words: "not ready", joinsAllSame: true},
-		"clock":               {stand: &stand{}, token: "tm_a_b", skew: time.Minute, check: "clock", want: statusFailed, words: "NTP"},
-		"cut token":           {stand: &stand{}, token: "M1abc::node:x", check: "server", want: statusFailed, words: "complete token"},
+		"not ready": {stand: &stand{status: 503, probe: 503}, token: "tm_a_b",
+			check: "server", want: statusWarning, words: "not ready", joinsAllSame: true},
+		"clock":     {stand: &stand{}, token: "tm_a_b", skew: time.Minute, check: "clock", want: statusFailed, words: "NTP"},
+		"cut token": {stand: &stand{}, token: "M1abc::node:x", check: "server", want: statusFailed, words: "complete token"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.stand.objects = map[string]string{}
@@ -219,14 +227,16 @@ func TestDoctorReportsEachConnectionProblemWithAHint(t *testing.T) {
 		})
 	}
 	findings := reacher{now: time.Now}.check(t.Context(), gone, "tm_a_b")
-	if f := one(t, diagnosis{Findings: findings}, "server"); f.Status != statusFailed || !strings.Contains(f.Hint, "firewall") || !f.temporary {
+	if f := one(t, diagnosis{Findings: findings}, "server"); f.Status != statusFailed ||
+		!strings.Contains(f.Hint, "firewall") || !f.temporary {
 		t.Errorf("an unreachable server: %+v", findings)
 	}
 }
 
 func TestDoctorEstimatesTheLargestModelForEachDevice(t *testing.T) {
 	c := fit()
-	c.GPUs = []api.GPU{{Index: 0, Kind: "cuda", Name: "L4", MemoryBytes: 24 << 30}, {Index: 1, Kind: "metal", Name: "M4", MemoryBytes: 24 << 30}, {Index: 2, Kind: "cuda", Name: "H100", MemoryBytes: 80 << 30}}
+	c.GPUs = []api.GPU{{Index: 0, Kind: "cuda", Name: "L4", MemoryBytes: 24 << 30},
+		{Index: 1, Kind: "metal", Name: "M4", MemoryBytes: 24 << 30}, {Index: 2, Kind: "cuda", Name: "H100", MemoryBytes: 80 << 30}}
 	l := loraLimits(c)
 	if len(l) != 4 {
 		t.Fatalf("%+v", l)

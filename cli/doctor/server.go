@@ -150,7 +150,8 @@ func checkStore(ctx context.Context, request func(context.Context) (api.StorePro
 		return f
 	}
 	took := time.Since(started).Round(time.Millisecond)
-	return finding{Check: "store", Status: statusOK, Detail: fmt.Sprintf("%s: %d KiB written, read back and deleted in %s", host, size>>10, took)}
+	return finding{Check: "store", Status: statusOK,
+		Detail: fmt.Sprintf("%s: %d KiB written, read back and deleted in %s", host, size>>10, took)}
 }
 
 // errConflict is the response of the embedded object store to an upload while another node deletes

@@ -118,7 +118,8 @@ func (a *generateFlags) generate(ctx context.Context, out, note io.Writer) error
 		return json.NewEncoder(out).Encode(map[string]any{
 			"text": text.String(), "finish_reason": finish.GetReason(), "prompt_tokens": finish.GetPromptTokens(),
 			"completion_tokens": finish.GetCompletionTokens(), "queue_seconds": finish.GetQueueSeconds(),
-			"prompt_seconds": finish.GetPromptSeconds(), "decode_seconds": finish.GetDecodeSeconds(), "tokens_per_second": finish.GetTokensPerSecond(),
+			"prompt_seconds": finish.GetPromptSeconds(), "decode_seconds": finish.GetDecodeSeconds(),
+			"tokens_per_second": finish.GetTokensPerSecond(),
 		})
 	}
 	fmt.Fprintln(out)
@@ -150,15 +151,18 @@ func serviceError(ctx context.Context, addr string, err error) error {
 	case errors.Is(err, inference.ErrNoResponse) && !listens(ctx, addr):
 		return app.Unreachable(start, "no service is running at %s", addr)
 	case errors.Is(err, inference.ErrNoResponse):
-		return app.Unreachable("if the service is still loading a large model, try again later; otherwise "+start, "the program at %s does not respond like an inference service", addr)
+		return app.Unreachable("if the service is still loading a large model, try again later; otherwise "+start,
+			"the program at %s does not respond like an inference service", addr)
 	case errors.Is(err, inference.ErrNoService):
 		return app.Unreachable(start, "the program at %s is not an inference service", addr)
 	case errors.Is(err, inference.ErrWrongKey):
-		return app.Refused("name the file with its key: --key-file FILE", "the service at %s refused the request: the key is missing or wrong", addr)
+		return app.Refused("name the file with its key: --key-file FILE",
+			"the service at %s refused the request: the key is missing or wrong", addr)
 	case errors.Is(err, inference.ErrStopped):
 		return app.Unreachable("try again after it has restarted, or use another replica", "the service at %s is shutting down", addr)
 	case errors.Is(err, inference.ErrBroken):
-		return app.Unreachable("try again, or use another replica", "the service at %s closed the connection before the answer was complete", addr)
+		return app.Unreachable("try again, or use another replica",
+			"the service at %s closed the connection before the answer was complete", addr)
 	case errors.Is(err, inference.ErrBusy):
 		return app.Refused("try again later, or use another replica", "the service at %s has too many waiting requests", addr)
 	case errors.As(err, &call) && errors.Is(err, inference.ErrInvalid):

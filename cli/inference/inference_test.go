@@ -75,7 +75,8 @@ func TestUsageErrorsOfInferenceServeAreExplained(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, data := range map[string][]byte{filepath.Join(bare, adapter.ConfigName): config, filepath.Join(empty, "model.gguf"): []byte("GGUF")} {
+	for name, data := range map[string][]byte{filepath.Join(bare, adapter.ConfigName): config,
+		filepath.Join(empty, "model.gguf"): []byte("GGUF")} {
 		if err := os.WriteFile(name, data, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -113,7 +114,8 @@ func TestUsageErrorsOfInferenceServeAreExplained(t *testing.T) {
 	} {
 		// The last --addr counts. The other cases use any free port.
 		args := append([]string{"inference", "serve", "--addr", "127.0.0.1:0"}, strings.Fields(c.args)...)
-		if r := line(t.Context(), args...); r.code != app.ExitUsage || !strings.Contains(r.err, c.want) || strings.Contains(r.err, "train it again") {
+		if r := line(t.Context(), args...); r.code != app.ExitUsage ||
+			!strings.Contains(r.err, c.want) || strings.Contains(r.err, "train it again") {
 			t.Errorf("%s: exit code %d, %s; want %q", c.args, r.code, r.err, c.want)
 		}
 	}
@@ -198,7 +200,8 @@ func TestAnInvalidGenerateRequestIsExplained(t *testing.T) {
 				args = append(args, "--json")
 			}
 			r := line(t.Context(), args...)
-			if said := strings.ReplaceAll(r.err, "\\", ""); r.code != c.code || !strings.Contains(said, c.want) || strings.Contains(said, "rpc error") || r.out != "" {
+			if said := strings.ReplaceAll(r.err, "\\", ""); r.code != c.code ||
+				!strings.Contains(said, c.want) || strings.Contains(said, "rpc error") || r.out != "" {
 				t.Errorf("%.60q: exit code %d, %.200s, %q; want %d, %q", args, r.code, r.err, r.out, c.code, c.want)
 			}
 			var p struct{ Title string }
@@ -207,7 +210,8 @@ func TestAnInvalidGenerateRequestIsExplained(t *testing.T) {
 			}
 		}
 	}
-	if r := line(t.Context(), "inference", "generate", "--addr", addr, "--max-tokens", "1", "my printer"); r.code != 0 || !strings.HasPrefix(r.err, "1 token,") {
+	if r := line(t.Context(), "inference", "generate", "--addr", addr, "--max-tokens", "1", "my printer"); r.code != 0 ||
+		!strings.HasPrefix(r.err, "1 token,") {
 		t.Errorf("exit code %d, %s", r.code, r.err)
 	}
 	ctx, interrupt := context.WithCancel(t.Context())
@@ -236,7 +240,8 @@ func TestAServiceOtherThanTunemeshIsReportedAsSuch(t *testing.T) {
 	})
 	t.Cleanup(func() { l.Close(); all.Wait() })
 	for _, verb := range [][]string{{"show"}, {"generate", "hello"}} {
-		if r := line(t.Context(), append([]string{"inference", verb[0], "--addr", l.Addr().String()}, verb[1:]...)...); r.code != app.ExitUnreachable || !strings.Contains(r.err, "does not respond like an inference service") {
+		if r := line(t.Context(), append([]string{"inference", verb[0], "--addr", l.Addr().String()},
+			verb[1:]...)...); r.code != app.ExitUnreachable || !strings.Contains(r.err, "does not respond like an inference service") {
 			t.Errorf("%v: exit code %d, %s", verb, r.code, r.err)
 		}
 	}
@@ -246,19 +251,23 @@ func TestAServiceOtherThanTunemeshIsReportedAsSuch(t *testing.T) {
 func TestInferenceShowDescribesTheLoadedModel(t *testing.T) {
 	addr := served(t)
 	r := line(t.Context(), "inference", "show", "--addr", addr)
-	for _, want := range []string{"Model         mini\n", "Context       512 tokens\n", "Precision     stored\n", "Memory        6.0 MiB for the weights, up to 1.5 MiB per request\n", "Adapter       none, this is a base model\n"} {
+	for _, want := range []string{"Model         mini\n", "Context       512 tokens\n", "Precision     stored\n",
+		"Memory        6.0 MiB for the weights, up to 1.5 MiB per request\n", "Adapter       none, this is a base model\n"} {
 		if r.code != 0 || !strings.Contains(r.out, want) {
 			t.Errorf("exit code %d, lacks %q:\n%s", r.code, want, r.out)
 		}
 	}
 	var m shownModel
-	if r := line(t.Context(), "inference", "show", "--addr", addr, "--json"); json.Unmarshal([]byte(r.out), &m) != nil || m.Precision != "stored" || m.WeightBytes == 0 || m.Adapter != nil || m.Address != addr {
+	if r := line(t.Context(), "inference", "show", "--addr", addr, "--json"); json.Unmarshal([]byte(r.out), &m) != nil ||
+		m.Precision != "stored" || m.WeightBytes == 0 || m.Adapter != nil || m.Address != addr {
 		t.Errorf("exit code %d, %s", r.code, r.out)
 	}
 	var out bytes.Buffer
-	m.Adapter = &shownAdapter{BaseModel: "mini", Rank: 8, Alpha: 16, RSLoRA: true, TargetModules: []string{"q_proj", "v_proj"}, Parameters: 12345, Bytes: 49380}
+	m.Adapter = &shownAdapter{BaseModel: "mini", Rank: 8, Alpha: 16, RSLoRA: true,
+		TargetModules: []string{"q_proj", "v_proj"}, Parameters: 12345, Bytes: 49380}
 	m.print(&out)
-	if want := "Adapter LoRA for mini: rank 8, alpha 16, rsLoRA, on q_proj, v_proj; 12,345 parameters, 48 KiB Loaded"; !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {
+	if want := "Adapter LoRA for mini: rank 8, alpha 16, rsLoRA, on q_proj, v_proj; 12,345 parameters, 48 KiB Loaded"; !strings.Contains(
+		strings.Join(strings.Fields(out.String()), " "), want) {
 		t.Errorf("lacks %q:\n%s", want, out.String())
 	}
 }
@@ -267,7 +276,8 @@ func TestInferenceShowDescribesTheLoadedModel(t *testing.T) {
 func TestAServedModelAnswersOnlyThoseWithItsKey(t *testing.T) {
 	file, other := filepath.Join(t.TempDir(), "key"), filepath.Join(t.TempDir(), "other")
 	first, again := line(t.Context(), "inference", "key", file), line(t.Context(), "inference", "key", file)
-	if r := line(t.Context(), "inference", "key", other); first.code != 0 || len(first.out) != 65 || first.out != again.out || r.out == first.out {
+	if r := line(t.Context(), "inference", "key", other); first.code != 0 ||
+		len(first.out) != 65 || first.out != again.out || r.out == first.out {
 		t.Fatalf("one file has the sums %+v and %+v, and another one %+v", first, again, r)
 	}
 	shared, own := served(t, "--key-file", file), served(t)

@@ -89,7 +89,8 @@ func (s *serveFlags) check(args []string) error {
 	case s.files.Adapter != "" && s.files.Full != "":
 		return app.Invalid("a fully fine-tuned model has no adapter: use only one of the flags", "--adapter cannot be combined with --full")
 	case s.limits.Concurrent < 1:
-		return app.Invalid("the default is 4; each request needs additional memory", "invalid --concurrent %d: want 1 or more", s.limits.Concurrent)
+		return app.Invalid("the default is 4; each request needs additional memory",
+			"invalid --concurrent %d: want 1 or more", s.limits.Concurrent)
 	case s.limits.Waiting < 1:
 		return app.Invalid("the default is 64", "invalid --waiting %d: want 1 or more", s.limits.Waiting)
 	case !slices.Contains(contract.ServedPrecisions, s.precision):

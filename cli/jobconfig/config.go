@@ -95,7 +95,8 @@ func guess(key, text string) (any, error) {
 		d.UseNumber()
 		var v any
 		if err := d.Decode(&v); err != nil || d.More() {
-			return nil, app.Invalid("quote it for your shell, such as --set 'export.gguf=[\"f16\"]'", "the value of %s is not valid JSON: %s", app.Clip(key), app.Clip(text))
+			return nil, app.Invalid("quote it for your shell, such as --set 'export.gguf=[\"f16\"]'", "the value of %s is not valid JSON: %s",
+				app.Clip(key), app.Clip(text))
 		}
 		return v, nil
 	}
@@ -118,7 +119,8 @@ func guess(key, text string) (any, error) {
 	if json.Valid([]byte(trimmed)) { // only numbers are left
 		return json.Number(trimmed), nil
 	}
-	if v, err := strconv.ParseFloat(trimmed, 64); err == nil && strings.IndexFunc(trimmed, func(r rune) bool { return !strings.ContainsRune("+-.0123456789eE", r) }) < 0 {
+	if v, err := strconv.ParseFloat(trimmed, 64); err == nil &&
+		strings.IndexFunc(trimmed, func(r rune) bool { return !strings.ContainsRune("+-.0123456789eE", r) }) < 0 {
 		return v, nil // .5 and +3, which are not valid JSON
 	}
 	return text, nil

@@ -40,8 +40,9 @@ func artifactList(a *app.App) *cobra.Command {
 		RunE: a.Online(func(c *app.Call) error {
 			list, err := listArtifacts(c, c.Args[0], stage)
 			return app.Listing[api.StageArtifact]{
-				Empty:   "The job has no artifacts yet.",
-				Columns: []table.Column{{Title: "STAGE", Shrink: 8}, {Title: "NAME", Shrink: 16, Keep: true}, {Title: "SIZE", Right: true}, {Title: "STORED AT", Shrink: 20, Middle: true}},
+				Empty: "The job has no artifacts yet.",
+				Columns: []table.Column{{Title: "STAGE", Shrink: 8}, {Title: "NAME", Shrink: 16, Keep: true},
+					{Title: "SIZE", Right: true}, {Title: "STORED AT", Shrink: 20, Middle: true}},
 				Row: func(a api.StageArtifact) []string {
 					return []string{a.Stage, a.Name, human.Bytes(a.Size), a.Bucket + "/" + a.Key}
 				},
@@ -142,7 +143,8 @@ func getArtifacts(c *app.Call, f fetch) error {
 func choose(all []api.StageArtifact, names []string, job string) ([]api.StageArtifact, error) {
 	if len(names) == 0 {
 		if len(all) == 0 {
-			return nil, &app.Error{Code: app.ExitRefused, Title: "the job has no artifacts", Hint: "see its progress with `tunemesh job show " + job + "`"}
+			return nil, &app.Error{Code: app.ExitRefused, Title: "the job has no artifacts",
+				Hint: "see its progress with `tunemesh job show " + job + "`"}
 		}
 		return all, nil
 	}
@@ -162,7 +164,8 @@ func choose(all []api.StageArtifact, names []string, job string) ([]api.StageArt
 			out = append(out, a)
 		}
 		if len(out) == before {
-			return nil, &app.Error{Code: app.ExitRefused, Title: "the job has no artifact " + app.Clip(name), Hint: "list them with `tunemesh artifact list " + job + "`"}
+			return nil, &app.Error{Code: app.ExitRefused, Title: "the job has no artifact " + app.Clip(name),
+				Hint: "list them with `tunemesh artifact list " + job + "`"}
 		}
 	}
 	return out, nil

@@ -27,7 +27,8 @@ start of either if only one matches. Commands that delete need the whole name.`,
   tunemesh job list
   tunemesh job watch job_01JDCK3V5W8M2N4P6Q7R8S9T0V`,
 	}
-	group.AddCommand(jobSubmit(a), jobList(a), jobShow(a), jobWatch(a), jobLogs(a), jobCancel(a), jobResume(a), jobRerun(a), jobDiff(a), jobMetrics(a), jobEdit(a), jobDelete(a), jobDeadLetters(a), jobFailures(a))
+	group.AddCommand(jobSubmit(a), jobList(a), jobShow(a), jobWatch(a), jobLogs(a), jobCancel(a), jobResume(a),
+		jobRerun(a), jobDiff(a), jobMetrics(a), jobEdit(a), jobDelete(a), jobDeadLetters(a), jobFailures(a))
 	return group
 }
 
@@ -62,10 +63,13 @@ func jobList(a *app.App) *cobra.Command {
 				list = list[:limit]
 			}
 			err = app.Listing[api.JobSummary]{
-				Empty:   empty,
-				Columns: []table.Column{{Title: "ID"}, {Title: "NAME", Shrink: 7}, {Title: "STATE", Paint: c.Screen.Style.State}, {Title: "DATASET", Shrink: 8, Keep: true}, {Title: "MODEL", Shrink: 6, Keep: true}, {Title: "TIME", Right: true}, {Title: "AGE", Right: true}},
+				Empty: empty,
+				Columns: []table.Column{{Title: "ID"}, {Title: "NAME", Shrink: 7}, {Title: "STATE", Paint: c.Screen.Style.State},
+					{Title: "DATASET", Shrink: 8, Keep: true}, {Title: "MODEL", Shrink: 6, Keep: true},
+					{Title: "TIME", Right: true}, {Title: "AGE", Right: true}},
 				Row: func(j api.JobSummary) []string {
-					return []string{j.ID, j.Name, string(j.State), cmp.Or(j.DatasetName, j.DatasetID), j.Model, human.Span(j.StartedAt, j.FinishedAt, c.Now()), c.Age(j.CreatedAt)}
+					return []string{j.ID, j.Name, string(j.State), cmp.Or(j.DatasetName, j.DatasetID),
+						j.Model, human.Span(j.StartedAt, j.FinishedAt, c.Now()), c.Age(j.CreatedAt)}
 				},
 				Home: func(j api.JobSummary) string { return j.Workspace },
 			}.Print(c, list, err)
@@ -81,7 +85,8 @@ func jobList(a *app.App) *cobra.Command {
 	return c
 }
 
-var jobStates = []string{string(api.JobPending), string(api.JobRunning), string(api.JobSucceeded), string(api.JobFailed), string(api.JobCancelled)}
+var jobStates = []string{string(api.JobPending), string(api.JobRunning),
+	string(api.JobSucceeded), string(api.JobFailed), string(api.JobCancelled)}
 
 func jobResume(a *app.App) *cobra.Command {
 	var watch bool

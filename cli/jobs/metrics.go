@@ -49,7 +49,8 @@ Curves with more than --points points are thinned; their highest and lowest poin
 }
 
 // titles of the metrics whose names are not plain English.
-var curveTitles = map[string]string{"loss": "Training loss", "eval_loss": "Validation loss", "tokens_per_sec": "Tokens per second", "samples_per_sec": "Samples per second", "grad_norm": "Gradient norm", "learning_rate": "Learning rate"}
+var curveTitles = map[string]string{"loss": "Training loss", "eval_loss": "Validation loss", "tokens_per_sec": "Tokens per second",
+	"samples_per_sec": "Samples per second", "grad_norm": "Gradient norm", "learning_rate": "Learning rate"}
 
 // letter names a job in comparisons: A, B, C.
 func letter(i int) string {
@@ -91,7 +92,8 @@ func printCurves(c *app.Call, jobs []string, curves []api.Curve) {
 				continue
 			}
 			end := len(line.Values) - 1
-			ends := fmt.Sprintf("%s -> %s after %s", human.Measure(line.Values[0]), human.Measure(line.Values[end]), human.Plural(line.Steps[end], "step"))
+			ends := fmt.Sprintf("%s -> %s after %s",
+				human.Measure(line.Values[0]), human.Measure(line.Values[end]), human.Plural(line.Steps[end], "step"))
 			room := max(min(c.Screen.Width-format.Width(ends)-8, 60), 1)
 			width := max(int(int64(room)*line.Steps[end]/last), 1)
 			values := make([]float64, max(width, len(line.Values))) // short curves are stretched

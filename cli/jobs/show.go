@@ -93,7 +93,9 @@ func printJob(c *app.Call, job api.JobDetail) {
 }
 
 func printStages(c *app.Call, job api.JobDetail) {
-	t := table.Table{Columns: []table.Column{{Title: "STAGE", Shrink: 10}, {Title: "STATE", Paint: c.Screen.Style.State}, {Title: "ATTEMPT", Right: true}, {Title: "NODE", Shrink: 10}, {Title: "TIME", Right: true}, {Title: "ARTIFACTS", Right: true}, {Title: "CHECKPOINTS", Shrink: 11}}}
+	t := table.Table{Columns: []table.Column{{Title: "STAGE", Shrink: 10}, {Title: "STATE", Paint: c.Screen.Style.State},
+		{Title: "ATTEMPT", Right: true}, {Title: "NODE", Shrink: 10}, {Title: "TIME", Right: true},
+		{Title: "ARTIFACTS", Right: true}, {Title: "CHECKPOINTS", Shrink: 11}}}
 	for _, s := range job.Stages {
 		attempt, artifacts := app.If(s.Attempt > 0, fmt.Sprint(s.Attempt), ""), app.If(len(s.Artifacts) > 0, fmt.Sprint(len(s.Artifacts)), "")
 		checkpoints := ""

@@ -94,5 +94,6 @@ func verdict(c *app.Call, job api.JobDetail) error {
 // prints those that the stages reported.
 func printSummary(c *app.Call, job api.JobDetail) error {
 	artifacts, _ := c.Mesh.Artifacts(c.Ctx, job.ID)
-	return summary.Write(c.Out, job, artifacts, summary.Options{Width: c.Screen.Width, TableWidth: c.Screen.TableWidth(), Style: c.Screen.Style})
+	return summary.Write(c.Out, job, artifacts,
+		summary.Options{Width: c.Screen.Width, TableWidth: c.Screen.TableWidth(), Style: c.Screen.Style})
 }

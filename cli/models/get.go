@@ -42,7 +42,8 @@ With --json: an array of api.Artifact, the files.`,
 // returns the path to import: the folder, or the GGUF file if there is one.
 func fetchObjects(c *app.Call, name, dir string) (string, error) {
 	if !validModelName.MatchString(name) {
-		return "", app.Invalid("put the files under models/base/NAME/ in the mesh's bucket and use s3:NAME", "invalid model name %q", app.Clip(name))
+		return "", app.Invalid("put the files under models/base/NAME/ in the mesh's bucket and use s3:NAME", "invalid model name %q",
+			app.Clip(name))
 	}
 	files, err := c.Mesh.ModelObjects(c.Ctx, name)
 	if err != nil {
@@ -61,7 +62,8 @@ func fetchObjects(c *app.Call, name, dir string) (string, error) {
 		}
 		if strings.HasSuffix(f.Name, ".gguf") {
 			if only != "" {
-				return "", app.Invalid("keep only one of them in the bucket", "%s has several GGUF files: %s and %s", format.Clean(name), filepath.Base(only), format.Clean(f.Name))
+				return "", app.Invalid("keep only one of them in the bucket", "%s has several GGUF files: %s and %s",
+					format.Clean(name), filepath.Base(only), format.Clean(f.Name))
 			}
 			only = path
 		}

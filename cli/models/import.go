@@ -180,7 +180,8 @@ func importFault(c *app.Call, f importFlags, err error) error {
 	case errors.As(err, &known):
 		return err
 	case app.IsDiskFull(err):
-		return app.DiskFull(fmt.Sprintf("free some space in %s, or choose a folder on another disk with --work-dir", cmp.Or(f.workDir, os.TempDir())), "%s", err)
+		return app.DiskFull(fmt.Sprintf("free some space in %s, or choose a folder on another disk with --work-dir",
+			cmp.Or(f.workDir, os.TempDir())), "%s", err)
 	}
 	return app.Invalid("", "%s", err)
 }

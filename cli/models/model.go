@@ -41,10 +41,12 @@ func modelList(a *app.App) *cobra.Command {
 			}
 			list, err := c.Mesh.Models(c.Ctx)
 			return app.Listing[api.Model]{
-				Empty:   "No base models yet.",
-				Columns: []table.Column{{Title: "NAME", Shrink: 16}, {Title: "ARCHITECTURE", Shrink: 12}, {Title: "PARAMETERS", Right: true}, {Title: "SIZE", Right: true}, {Title: "LICENSE", Shrink: 8}, {Title: "AGE", Right: true}},
+				Empty: "No base models yet.",
+				Columns: []table.Column{{Title: "NAME", Shrink: 16}, {Title: "ARCHITECTURE", Shrink: 12}, {Title: "PARAMETERS", Right: true},
+					{Title: "SIZE", Right: true}, {Title: "LICENSE", Shrink: 8}, {Title: "AGE", Right: true}},
 				Row: func(m api.Model) []string {
-					return []string{m.Name, m.Architecture, app.If(m.Parameters > 0, human.Short(m.Parameters), ""), human.Bytes(app.TotalSize(m.Files)), m.License, c.Age(m.CreatedAt)}
+					return []string{m.Name, m.Architecture, app.If(m.Parameters > 0, human.Short(m.Parameters), ""),
+						human.Bytes(app.TotalSize(m.Files)), m.License, c.Age(m.CreatedAt)}
 				},
 			}.Print(c, list, err)
 		}),
@@ -56,14 +58,16 @@ func modelList(a *app.App) *cobra.Command {
 func tunedModels(c *app.Call) error {
 	list, err := c.Mesh.TunedModels(c.Ctx)
 	return app.Listing[api.Model]{
-		Empty:   "No tuned models yet. Submit a job with: tunemesh job submit --dataset FILE",
-		Columns: []table.Column{{Title: "JOB"}, {Title: "NAME", Shrink: 8}, {Title: "BASE", Shrink: 8}, {Title: "FORMATS"}, {Title: "SIZE", Right: true}, {Title: "RESULT", Shrink: 8}, {Title: "AGE", Right: true}},
+		Empty: "No tuned models yet. Submit a job with: tunemesh job submit --dataset FILE",
+		Columns: []table.Column{{Title: "JOB"}, {Title: "NAME", Shrink: 8}, {Title: "BASE", Shrink: 8},
+			{Title: "FORMATS"}, {Title: "SIZE", Right: true}, {Title: "RESULT", Shrink: 8}, {Title: "AGE", Right: true}},
 		Row: func(m api.Model) []string {
 			result := ""
 			if r := m.Tuned.Result; r != nil && r.Text != "" {
 				result = r.Title + " " + r.Text
 			}
-			return []string{m.Tuned.JobID, m.Tuned.JobName, m.Tuned.Base, strings.Join(m.Tuned.Formats, ", "), human.Bytes(m.Tuned.Size), result, c.Age(m.CreatedAt)}
+			return []string{m.Tuned.JobID, m.Tuned.JobName, m.Tuned.Base,
+				strings.Join(m.Tuned.Formats, ", "), human.Bytes(m.Tuned.Size), result, c.Age(m.CreatedAt)}
 		},
 	}.Print(c, list, err)
 }
@@ -88,7 +92,8 @@ func modelShow(a *app.App) *cobra.Command {
 				f.Add("Added", c.When(m.CreatedAt))
 				f.Print()
 				c.Println()
-				t := table.Table{Columns: []table.Column{{Title: "FILE", Shrink: 16}, {Title: "SIZE", Right: true}, {Title: "STORED AT", Shrink: 20, Middle: true}}}
+				t := table.Table{Columns: []table.Column{{Title: "FILE", Shrink: 16},
+					{Title: "SIZE", Right: true}, {Title: "STORED AT", Shrink: 20, Middle: true}}}
 				for _, file := range m.Files {
 					t.Row(file.Name, human.Bytes(file.Size), file.Bucket+"/"+file.Key)
 				}

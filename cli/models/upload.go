@@ -23,7 +23,8 @@ func uploadModel(c *app.Call, f importFlags, folder string, found app.Imported) 
 	have, err := c.Mesh.Model(c.Ctx, f.name)
 	switch {
 	case err == nil && have.SHA256 != api.ModelSHA256(found.Files) && !f.replace:
-		return have, app.Refused("choose another --name, or replace the model with --replace", "a different model named %s already exists", f.name)
+		return have, app.Refused("choose another --name, or replace the model with --replace",
+			"a different model named %s already exists", f.name)
 	case err != nil && !client.IsNotFound(err):
 		return have, err
 	}
@@ -33,7 +34,8 @@ func uploadModel(c *app.Call, f importFlags, folder string, found app.Imported) 
 			return have, err
 		}
 		manifest := api.ModelManifest{
-			Architecture: found.Architecture, Parameters: found.Parameters, License: found.License, Source: published(found.Source), Files: found.Files, Replace: f.replace,
+			Architecture: found.Architecture, Parameters: found.Parameters, License: found.License,
+			Source: published(found.Source), Files: found.Files, Replace: f.replace,
 		}
 		open := func(file string) (io.ReadCloser, error) {
 			return os.Open(filepath.Join(folder, filepath.FromSlash(file)))

@@ -13,7 +13,8 @@ import (
 )
 
 // nodeVerb returns a command that changes one node.
-func nodeVerb(a *app.App, use, short, long, done string, change func(*client.Client, context.Context, string) (api.Node, error)) *cobra.Command {
+func nodeVerb(a *app.App, use, short, long, done string,
+	change func(*client.Client, context.Context, string) (api.Node, error)) *cobra.Command {
 	return &cobra.Command{
 		Use:               use + " NODE",
 		Short:             short,
@@ -42,9 +43,11 @@ func nodeJoining(a *app.App) []*cobra.Command {
 			(*client.Client).ApproveNode),
 		nodeVerb(a, "reject", "Reject a node", "Place no attempts on a node until it is approved. Running attempts continue until they end.", "is rejected.",
 			(*client.Client).RejectNode),
-		nodeVerb(a, "cordon", "Stop placing attempts on a node", "Stop placing attempts on a node. Running attempts continue until they end.", "accepts no new attempts.",
+		nodeVerb(a, "cordon", "Stop placing attempts on a node",
+			"Stop placing attempts on a node. Running attempts continue until they end.", "accepts no new attempts.",
 			cordon(true)),
-		nodeVerb(a, "uncordon", "Place attempts on a node again", "Place attempts on a cordoned or drained node again.", "accepts attempts again.",
+		nodeVerb(a, "uncordon", "Place attempts on a node again",
+			"Place attempts on a cordoned or drained node again.", "accepts attempts again.",
 			cordon(false)),
 		nodeRemove(a),
 	}
@@ -52,7 +55,8 @@ func nodeJoining(a *app.App) []*cobra.Command {
 
 func nodeRemove(a *app.App) *cobra.Command {
 	var force bool
-	remove := nodeVerb(a, "remove", "Remove a node from the mesh", `Remove a node and its credential. To join again, the node needs a new token.
+	remove := nodeVerb(a, "remove", "Remove a node from the mesh",
+		`Remove a node and its credential. To join again, the node needs a new token.
 
 If something runs on the node, drain it first: tunemesh node drain ID --wait. If the node is gone
 for good, use --force: its stages continue on other nodes at once, from their last checkpoints.`, "is removed.",

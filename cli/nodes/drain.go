@@ -117,7 +117,9 @@ func waitEnded(ctx context.Context, who string, n api.Node) error {
 	left := human.Plural(n.Running, "attempt")
 	undo := "to stop draining, run `tunemesh node drain " + n.ID + " --undo`"
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return &app.Error{Code: app.ExitJobFailed, Title: fmt.Sprintf("timed out; %s is still running %s and keeps draining", who, left), Hint: undo, Cause: ctx.Err()}
+		return &app.Error{Code: app.ExitJobFailed,
+			Title: fmt.Sprintf("timed out; %s is still running %s and keeps draining", who, left), Hint: undo, Cause: ctx.Err()}
 	}
-	return &app.Error{Code: app.ExitInterrupted, Title: fmt.Sprintf("interrupted; %s is still running %s and keeps draining", who, left), Hint: undo, Cause: ctx.Err()}
+	return &app.Error{Code: app.ExitInterrupted,
+		Title: fmt.Sprintf("interrupted; %s is still running %s and keeps draining", who, left), Hint: undo, Cause: ctx.Err()}
 }

@@ -24,8 +24,9 @@ func nodeAttempts(a *app.App) *cobra.Command {
 		RunE: a.Online(func(c *app.Call) error {
 			list, err := c.Mesh.NodeAttempts(c.Ctx, c.Args[0], limit)
 			return app.Listing[api.NodeAttempt]{
-				Empty:   "The node has not run anything yet.",
-				Columns: []table.Column{{Title: "JOB", Shrink: 12}, {Title: "STAGE", Shrink: 8}, {Title: "STATE", Paint: c.Screen.Style.State}, {Title: "STARTED", Right: true}, {Title: "TIME", Right: true}, {Title: "ERROR", Shrink: 12}},
+				Empty: "The node has not run anything yet.",
+				Columns: []table.Column{{Title: "JOB", Shrink: 12}, {Title: "STAGE", Shrink: 8}, {Title: "STATE", Paint: c.Screen.Style.State},
+					{Title: "STARTED", Right: true}, {Title: "TIME", Right: true}, {Title: "ERROR", Shrink: 12}},
 				Row: func(a api.NodeAttempt) []string {
 					took, fault := app.If(a.StartedAt != nil, human.Span(a.StartedAt, a.FinishedAt, c.Now()), ""), ""
 					if a.Error != nil {

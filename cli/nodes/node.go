@@ -40,10 +40,13 @@ func nodeList(a *app.App) *cobra.Command {
 		RunE: a.Online(func(c *app.Call) error {
 			list, err := c.Mesh.Nodes(c.Ctx)
 			return app.Listing[api.Node]{
-				Empty:   "No nodes yet. To add one, see: tunemesh nodeagent --help",
-				Columns: []table.Column{{Title: "ID"}, {Title: "NAME", Shrink: 8}, {Title: "STATUS", Paint: c.Screen.Style.State}, {Title: "CPU", Right: true}, {Title: "MEMORY", Right: true}, {Title: "GPUS", Shrink: 8}, {Title: "ENGINES", Shrink: 7}, {Title: "RUNNING", Right: true}, {Title: "SEEN", Right: true}},
+				Empty: "No nodes yet. To add one, see: tunemesh nodeagent --help",
+				Columns: []table.Column{{Title: "ID"}, {Title: "NAME", Shrink: 8}, {Title: "STATUS", Paint: c.Screen.Style.State},
+					{Title: "CPU", Right: true}, {Title: "MEMORY", Right: true}, {Title: "GPUS", Shrink: 8},
+					{Title: "ENGINES", Shrink: 7}, {Title: "RUNNING", Right: true}, {Title: "SEEN", Right: true}},
 				Row: func(n api.Node) []string {
-					return []string{n.ID, n.Name, app.NodeStatus(n), fmt.Sprint(n.Capability.CPU.Cores), human.Memory(n.Capability.MemoryBytes), gpus(n.Capability.GPUs), engines(n.Capability), fmt.Sprint(n.Running), seen(c, n)}
+					return []string{n.ID, n.Name, app.NodeStatus(n), fmt.Sprint(n.Capability.CPU.Cores),
+						human.Memory(n.Capability.MemoryBytes), gpus(n.Capability.GPUs), engines(n.Capability), fmt.Sprint(n.Running), seen(c, n)}
 				},
 			}.Print(c, list, err)
 		}),

@@ -127,10 +127,12 @@ func running(pid int) (service, flags, environ []string, err error) {
 	}
 	argv, environ := read("cmdline"), read("environ")
 	if err != nil {
-		return nil, nil, nil, app.Invalid("check the number, and run the command as root or as the user of the service", "cannot read the settings of process %d", pid)
+		return nil, nil, nil,
+			app.Invalid("check the number, and run the command as root or as the user of the service", "cannot read the settings of process %d", pid)
 	}
 	if len(argv) < 2 {
-		return nil, nil, nil, app.Invalid("name the process of `tunemesh controlplane`, `nodeagent` or `dev`", "process %d is not a service of Tunemesh", pid)
+		return nil, nil, nil,
+			app.Invalid("name the process of `tunemesh controlplane`, `nodeagent` or `dev`", "process %d is not a service of Tunemesh", pid)
 	}
 	return argv[1:2], argv[2:], environ, nil
 }

@@ -39,7 +39,8 @@ type joining struct {
 func (j *joining) join(ctx context.Context) (*client.Client, error) {
 	var err error
 	if j.id, err = nodeagent.LoadIdentity(j.dir); errors.Is(err, fs.ErrPermission) {
-		return nil, app.Invalid("run the command as root, or add `--data-dir ~/.local/share/tunemesh/agent`", "this user cannot keep the node's data in %s", j.dir)
+		return nil, app.Invalid("run the command as root, or add `--data-dir ~/.local/share/tunemesh/agent`",
+			"this user cannot keep the node's data in %s", j.dir)
 	} else if err != nil {
 		return nil, err
 	}
@@ -109,7 +110,8 @@ func (j *joining) enroll(ctx context.Context) (string, error) {
 		return "", err
 	}
 	if reply.Approval != "" {
-		j.log.Warn("this node must be approved by an administrator: tunemesh node approve "+j.id.NodeID, "node", j.id.NodeID, "approval", reply.Approval)
+		j.log.Warn("this node must be approved by an administrator: tunemesh node approve "+j.id.NodeID,
+			"node", j.id.NodeID, "approval", reply.Approval)
 	}
 	return reply.Credential, nil
 }

@@ -47,7 +47,8 @@ func (f *launcherFlags) define(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.kubernetes.Kubeconfig, "kubeconfig", "", "`FILE` with the address of Kubernetes and credentials (default: the service account of this pod)")
 	cmd.Flags().StringVar(&f.kubernetes.Namespace, "kubernetes-namespace", "", "`namespace` in which stages run (default: that of the pod or the kubeconfig file)")
 	cmd.Flags().StringVar(&f.kubernetes.Template, "kubernetes-template", kubernetes.DefaultTemplate, "`name` of the PodTemplate for stages")
-	cmd.Flags().StringVar(&f.nomad.TokenFile, "nomad-token-file", "", "`FILE` with the ACL token for Nomad, which is read again before every request")
+	cmd.Flags().StringVar(&f.nomad.TokenFile, "nomad-token-file", "",
+		"`FILE` with the ACL token for Nomad, which is read again before every request")
 }
 
 // apply makes an agent use the launcher. host is this machine's address for others. Call close after

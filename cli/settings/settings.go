@@ -82,7 +82,8 @@ func Variable(flag string) string { return prefix + strings.ToUpper(key(flag)) }
 
 // AddFlag defines --config.
 func (s Service) AddFlag() {
-	s.Flags.String(configFlag, "", "`FILE` with settings (default: "+s.Name+".yaml in ~/.config/tunemesh or /etc/tunemesh); see \"tunemesh config\"")
+	s.Flags.String(configFlag, "",
+		"`FILE` with settings (default: "+s.Name+".yaml in ~/.config/tunemesh or /etc/tunemesh); see \"tunemesh config\"")
 }
 
 // flags returns the flags that are settings, in alphabetical order.
@@ -154,7 +155,8 @@ func (s Service) Apply(all []Service, from Sources) (Applied, error) {
 			out.Settings = append(out.Settings, Setting{s.Name, strings.TrimSuffix(now.Name, "_file"), hidden, FromEnvironment, secret})
 		}
 		if info, err := os.Stat(file); now.Source == FromFile && now.Value != value && err == nil && info.Mode()&0o004 != 0 {
-			out.Warnings = append(out.Warnings, fmt.Sprintf("every user of this machine can read the secret in %s: run `chmod o-r %s`", now.Where, file))
+			out.Warnings = append(out.Warnings,
+				fmt.Sprintf("every user of this machine can read the secret in %s: run `chmod o-r %s`", now.Where, file))
 		}
 	}
 	out.Warnings = append(out.Warnings, misspelled(from, all)...)

@@ -60,7 +60,8 @@ func (l *lab) file(t *testing.T, service, text string) string {
 }
 
 func (l *lab) apply(s settings.Service, environ ...string) (settings.Applied, error) {
-	return s.Apply([]settings.Service{l.servers, l.agents}, settings.Sources{Environ: environ, Folders: []string{"/nowhere", l.folder}, Others: []string{"TUNEMESH_WORKSPACE"}})
+	return s.Apply([]settings.Service{l.servers, l.agents},
+		settings.Sources{Environ: environ, Folders: []string{"/nowhere", l.folder}, Others: []string{"TUNEMESH_WORKSPACE"}})
 }
 
 func from(a settings.Applied, name string) settings.Setting {
@@ -86,7 +87,8 @@ func TestAFlagCountsMoreThanTheEnvironmentAndThatMoreThanTheFile(t *testing.T) {
 		l := newLab(t, c.args...)
 		l.file(t, "controlplane", c.file)
 		a, err := l.apply(l.servers, c.environ...)
-		if got := from(a, "data_dir"); err != nil || l.dir != c.want || got.Value != c.want || got.Source != c.source || !strings.HasSuffix(got.Where, c.where) {
+		if got := from(a, "data_dir"); err != nil || l.dir != c.want || got.Value != c.want ||
+			got.Source != c.source || !strings.HasSuffix(got.Where, c.where) {
 			t.Errorf("%v %v %q: got %s, shown as %+v (%v), want %s from %s", c.args, c.environ, c.file, l.dir, got, err, c.want, c.source)
 		}
 	}
@@ -95,7 +97,8 @@ func TestAFlagCountsMoreThanTheEnvironmentAndThatMoreThanTheFile(t *testing.T) {
 func TestListsAndLabelsWorkInEveryForm(t *testing.T) {
 	want := func(how string, l *lab, err error) {
 		t.Helper()
-		if err != nil || !slices.Equal(l.read, []string{"/a", "/b"}) || len(l.label) != 2 || l.label["room"] != "3.10" || l.label["gpu"] != "a=b,c" {
+		if err != nil || !slices.Equal(l.read, []string{"/a", "/b"}) ||
+			len(l.label) != 2 || l.label["room"] != "3.10" || l.label["gpu"] != "a=b,c" {
 			t.Errorf("%s: got %q and %q (%v)", how, l.read, l.label, err)
 		}
 	}
@@ -151,7 +154,8 @@ func TestMistakesInTheFileAreErrorsWithTheirLine(t *testing.T) {
 		}
 	}
 	l := newLab(t)
-	if _, err := l.apply(l.servers, "TUNEMESH_EVENTS_KEEP_FOR=long"); err == nil || !strings.Contains(err.Error(), "TUNEMESH_EVENTS_KEEP_FOR") {
+	if _, err := l.apply(l.servers, "TUNEMESH_EVENTS_KEEP_FOR=long"); err == nil ||
+		!strings.Contains(err.Error(), "TUNEMESH_EVENTS_KEEP_FOR") {
 		t.Errorf("a wrong variable gives %v", err)
 	}
 	if _, err := l.apply(l.servers, "TUNEMESH_CONFIG=/nowhere.yaml"); err == nil {
@@ -178,7 +182,8 @@ func TestAllMistakesAreReportedAtOnce(t *testing.T) {
 func TestAValueThatIsNotOneOfTheChoicesIsRefused(t *testing.T) {
 	l := newLab(t)
 	settings.OneOf(l.servers.Flags, "redis-url", "none", "local", "shared")
-	for value, want := range map[string]string{"local": "", "Shared": "", "other": `controlplane.yaml:1: redis_url: want none, local or shared, not "other"`} {
+	for value, want := range map[string]string{"local": "", "Shared": "",
+		"other": `controlplane.yaml:1: redis_url: want none, local or shared, not "other"`} {
 		l.file(t, "controlplane", "redis_url: "+value)
 		l.servers.Flags.Lookup("redis-url").Changed = false
 		if _, err := l.apply(l.servers); (err == nil) != (want == "") || err != nil && !strings.HasSuffix(err.Error(), want) {
@@ -189,9 +194,11 @@ func TestAValueThatIsNotOneOfTheChoicesIsRefused(t *testing.T) {
 
 func TestVariablesThatLookLikeASettingAreReported(t *testing.T) {
 	l := newLab(t)
-	a, err := l.apply(l.servers, "TUNEMESH_DATADIR=/a", "TUNEMESH_LABELS=a=b", "TUNEMESH_LABEL=a=b", "TUNEMESH_TOKEN=x", "TUNEMESH_WORKSPACE=lab",
+	a, err := l.apply(l.servers, "TUNEMESH_DATADIR=/a", "TUNEMESH_LABELS=a=b",
+		"TUNEMESH_LABEL=a=b", "TUNEMESH_TOKEN=x", "TUNEMESH_WORKSPACE=lab",
 		"TUNEMESH_PORT=tcp://10.0.0.1:7700", "TUNEMESH_TOKEN_SERVICE_HOST=10.0.0.1", "PATH=/bin")
-	want := []string{"the variable TUNEMESH_DATADIR has no effect; did you mean TUNEMESH_DATA_DIR?", "the variable TUNEMESH_LABELS has no effect; did you mean TUNEMESH_LABEL?"}
+	want := []string{"the variable TUNEMESH_DATADIR has no effect; did you mean TUNEMESH_DATA_DIR?",
+		"the variable TUNEMESH_LABELS has no effect; did you mean TUNEMESH_LABEL?"}
 	if err != nil || !slices.Equal(a.Warnings, want) {
 		t.Errorf("got %q (%v), want %q", a.Warnings, err, want)
 	}
@@ -217,7 +224,8 @@ func TestSecretsAreNeverShown(t *testing.T) {
 	if len(servers.Warnings) != 1 || !strings.Contains(servers.Warnings[0], "chmod") {
 		t.Errorf("a password that everybody can read gives %q", servers.Warnings)
 	}
-	for _, text := range []string{"token: hush", "data_dir: *hush", "token_file: [hush", "events_keep_for: {a: hush}", "hush", "redis_url: [hush]", "- hush"} {
+	for _, text := range []string{"token: hush", "data_dir: *hush", "token_file: [hush",
+		"events_keep_for: {a: hush}", "hush", "redis_url: [hush]", "- hush"} {
 		l := newLab(t)
 		l.file(t, "controlplane", text)
 		if _, err := l.apply(l.servers); err == nil || strings.Contains(err.Error(), "hush") {
@@ -247,7 +255,8 @@ func TestTheExampleIsValidWhenAllItsLinesAreUsed(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.file(t, s.Name, b.String())
-		if a, err := l.apply(s); err != nil || slices.ContainsFunc(a.Settings, func(s settings.Setting) bool { return s.Source != settings.Default }) {
+		if a, err := l.apply(s); err != nil ||
+			slices.ContainsFunc(a.Settings, func(s settings.Setting) bool { return s.Source != settings.Default }) {
 			t.Errorf("%s: the example changes %+v (%v)", s.Name, a.Settings, err)
 		}
 		l.file(t, s.Name, regexp.MustCompile(`(?m)^#(\S)`).ReplaceAllString(b.String(), "$1"))

@@ -18,7 +18,8 @@ type JoinToken struct{ file, onCommandLine string }
 // Define defines --token-file for a token with this role.
 func (j *JoinToken) Define(cmd *cobra.Command, role string) {
 	f := cmd.Flags()
-	SecretFile(f, &j.file, "token", "`FILE` that contains a token with the role "+role+", or - for standard input (default: the token in TUNEMESH_TOKEN)")
+	SecretFile(f, &j.file, "token",
+		"`FILE` that contains a token with the role "+role+", or - for standard input (default: the token in TUNEMESH_TOKEN)")
 	f.StringVar(&j.onCommandLine, "token", "", "")
 	_ = f.MarkHidden("token")
 }

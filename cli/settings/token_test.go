@@ -36,7 +36,8 @@ func TestAJoinTokenComesFromAnywhereButTheCommandLine(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := token.Read(cmd)
-		if got != c.want || (err != nil) != (c.err != "") || err != nil && (!strings.Contains(err.Error(), c.err) || strings.Contains(err.Error(), "M1secret")) {
+		if got != c.want || (err != nil) != (c.err != "") ||
+			err != nil && (!strings.Contains(err.Error(), c.err) || strings.Contains(err.Error(), "M1secret")) {
 			t.Errorf("%s: got %q, %v", name, got, err)
 		}
 		if c.want != "" && c.stdin == "" && os.Getenv("TUNEMESH_TOKEN") != "" {

@@ -39,7 +39,8 @@ func (p *printer) artifacts(job api.JobDetail, list []api.StageArtifact) {
 		folders[i].size += a.Size
 	}
 	p.title("Artifacts")
-	t := table.Table{Columns: []table.Column{{Title: "STAGE", Shrink: 8}, {Title: "FILES", Right: true}, {Title: "SIZE", Right: true}, {Title: "STORED AT", Shrink: 30, Middle: true}}}
+	t := table.Table{Columns: []table.Column{{Title: "STAGE", Shrink: 8}, {Title: "FILES", Right: true},
+		{Title: "SIZE", Right: true}, {Title: "STORED AT", Shrink: 30, Middle: true}}}
 	for _, f := range folders {
 		place := f.place
 		if f.files == 1 {

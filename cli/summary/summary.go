@@ -89,7 +89,8 @@ func (p *printer) data(job api.JobDetail) {
 	if n := d.Train + d.Validation + d.Test; n > d.Rows {
 		rows += ", divided into " + human.Count(n) + " samples"
 	}
-	text := fmt.Sprintf("%s: %s for training, %s for validation, %s for testing", rows, human.Count(d.Train), human.Count(d.Validation), human.Count(d.Test))
+	text := fmt.Sprintf("%s: %s for training, %s for validation, %s for testing",
+		rows, human.Count(d.Train), human.Count(d.Validation), human.Count(d.Test))
 	if s := counts(d.Dropped); s != "" {
 		text += "; dropped: " + s
 	}

@@ -17,7 +17,8 @@ var start = time.Date(2026, 11, 24, 12, 0, 0, 0, time.UTC)
 // job returns a job with custom stage names.
 func job(outputs map[string]string) api.JobDetail {
 	end := start.Add(100 * time.Second)
-	j := api.JobDetail{Job: api.Job{JobSpec: api.JobSpec{ID: "job_01JDCK3V5W8M2N4P6Q7R8S9T0V"}, State: api.JobSucceeded, StartedAt: &start, FinishedAt: &end}}
+	j := api.JobDetail{Job: api.Job{JobSpec: api.JobSpec{ID: "job_01JDCK3V5W8M2N4P6Q7R8S9T0V"},
+		State: api.JobSucceeded, StartedAt: &start, FinishedAt: &end}}
 	for _, name := range []string{"clean", "teach", "judge"} {
 		s := api.Stage{StageSpec: api.StageSpec{Name: name}, State: api.StageSucceeded, StartedAt: &start, FinishedAt: &end}
 		if outputs[name] != "" {
@@ -47,7 +48,8 @@ func TestOutputsAreFoundWhateverTheStageNames(t *testing.T) {
 			"answers":[{"input":"in","target":"yes","base":"no","tuned":"Yes "},{"input":"in","target":"yes","base":"Hello","tuned":"","base_label":"no","tuned_label":"yes"}]}}`,
 	}))
 	for _, want := range []string{
-		"succeeded in 1m40s\nResult: It beats both.\n", "10 rows", "Training: steps 240, tokens per second 5,120\n", "\nResults on 40 test samples, with the 95 % intervals of the differences\n",
+		"succeeded in 1m40s\nResult: It beats both.\n", "10 rows", "Training: steps 240, tokens per second 5,120\n",
+		"\nResults on 40 test samples, with the 95 % intervals of the differences\n",
 		"  METRIC     BASE  BASELINE    TUNED      TUNED - BASE  TUNED - BASELINE\n",
 		"  accuracy  0.0 %    25.0 %  100.0 %  +100.0 to +100.0    +60.0 to +85.0\n",
 		"  loss      3.000         -    0.500  -3.000 to -2.000                 -\n",
@@ -80,7 +82,8 @@ func TestTheSummarySaysNoMoreThanTheEvaluation(t *testing.T) {
 		}
 		j := job(map[string]string{"judge": `{"evaluation":{` + verdict + `"test_samples":1,"base":{"accuracy":0.5},"tuned":{"accuracy":1}}}`})
 		got := text(t, j)
-		if strings.Contains(got, "Who knows?") != (outcome != "") || strings.Contains(got, "better") || strings.Contains(got, "beats") || !strings.Contains(got, "accuracy  50.0 %  100.0 %\n") {
+		if strings.Contains(got, "Who knows?") != (outcome != "") || strings.Contains(got, "better") ||
+			strings.Contains(got, "beats") || !strings.Contains(got, "accuracy  50.0 %  100.0 %\n") {
 			t.Errorf("%q:\n%s", outcome, got)
 		}
 		if got := summary.Verdict(j).Outcome; got != outcome {
@@ -98,7 +101,8 @@ func TestMissingOutputsAreLeftOut(t *testing.T) {
 		"odd types":  {"judge": `{"evaluation":{"test_samples":"many"}}`, "clean": `{"preprocessing":[]}`},
 	} {
 		got := text(t, job(outputs))
-		if strings.Contains(got, "Results") || strings.Contains(got, "Data:") || strings.Contains(got, "Artifacts") || !strings.Contains(got, "Time") {
+		if strings.Contains(got, "Results") || strings.Contains(got, "Data:") ||
+			strings.Contains(got, "Artifacts") || !strings.Contains(got, "Time") {
 			t.Errorf("%s: got\n%s", name, got)
 		}
 		if outcome := summary.Verdict(job(outputs)).Outcome; outcome != "" {

@@ -31,7 +31,8 @@ func TestColumnsAlign(t *testing.T) {
 func TestColumnsToKeepShrinkLast(t *testing.T) {
 	tab := table.Table{Columns: []table.Column{{Title: "ID"}, {Title: "NAME", Shrink: 4}, {Title: "PLACE", Shrink: 5, Keep: true}}}
 	tab.Row("12345678", "a long name", "a long place")
-	for width, want := range map[int]string{40: "12345678  a long name  a long place", 30: "12345678  a lon…  a long place", 22: "12345678  a l…  a lon…"} {
+	for width, want := range map[int]string{40: "12345678  a long name  a long place",
+		30: "12345678  a lon…  a long place", 22: "12345678  a l…  a lon…"} {
 		if got := render(&tab, width)[1]; got != want {
 			t.Errorf("at %d: got %q, want %q", width, got, want)
 		}
@@ -40,7 +41,8 @@ func TestColumnsToKeepShrinkLast(t *testing.T) {
 
 func TestATableFitsTheWidthIfItsColumnsCanShrinkEnough(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		tab := table.Table{Columns: []table.Column{{Title: "A"}, {Title: "B", Shrink: 3}, {Title: "C", Shrink: 3, Middle: true}, {Title: "D", Right: true, Shrink: 3, Keep: true}}}
+		tab := table.Table{Columns: []table.Column{{Title: "A"}, {Title: "B", Shrink: 3},
+			{Title: "C", Shrink: 3, Middle: true}, {Title: "D", Right: true, Shrink: 3, Keep: true}}}
 		for range rapid.IntRange(0, 5).Draw(t, "rows") {
 			tab.Row("12345", rapid.String().Draw(t, "b"), rapid.String().Draw(t, "c"), rapid.String().Draw(t, "d"))
 		}

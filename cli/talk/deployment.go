@@ -69,8 +69,9 @@ func deploymentList(a *app.App) *cobra.Command {
 		RunE: a.Online(func(c *app.Call) error {
 			list, err := c.Mesh.Deployments(c.Ctx)
 			return app.Listing[api.Deployment]{
-				Empty:   "No deployments. Create one with: tunemesh deployment create MODEL",
-				Columns: []table.Column{{Title: "ID"}, {Title: "MODELS", Shrink: 12}, {Title: "STATE", Paint: c.Screen.Style.State}, {Title: "REASON", Shrink: 12}, {Title: "AGE", Right: true}},
+				Empty: "No deployments. Create one with: tunemesh deployment create MODEL",
+				Columns: []table.Column{{Title: "ID"}, {Title: "MODELS", Shrink: 12},
+					{Title: "STATE", Paint: c.Screen.Style.State}, {Title: "REASON", Shrink: 12}, {Title: "AGE", Right: true}},
 				Row: func(d api.Deployment) []string {
 					return []string{d.ID, strings.Join(d.Models, ", "), string(d.State), d.Reason, c.Age(d.CreatedAt)}
 				},
@@ -107,7 +108,8 @@ With --json: api.ChatCompletion, with the whole answer.`,
 						reason = *choice.FinishReason
 					}
 				}
-				answer.Object, answer.Choices = "chat.completion", []api.ChatChoice{{Message: &api.ChatMessage{Role: "assistant", Content: whole.String()}, FinishReason: &reason}}
+				answer.Object, answer.Choices = "chat.completion",
+					[]api.ChatChoice{{Message: &api.ChatMessage{Role: "assistant", Content: whole.String()}, FinishReason: &reason}}
 				return c.PrintJSON(answer)
 			}
 			w.end()

@@ -52,10 +52,12 @@ func findModel(c *app.Call, word string, f disk.CacheFlags) (app.LocalModel, err
 	if st, err := os.Stat(word); err == nil && st.IsDir() {
 		return modelInFolder(c, word, f)
 	} else if err == nil {
-		return app.LocalModel{}, app.Invalid("import it with `tunemesh model import "+word+" --name NAME`, then use NAME", "%s is a file, not a folder with a model", app.Clip(word))
+		return app.LocalModel{}, app.Invalid("import it with `tunemesh model import "+word+" --name NAME`, then use NAME",
+			"%s is a file, not a folder with a model", app.Clip(word))
 	}
 	if f.Base != "" {
-		return app.LocalModel{}, app.Invalid("--model is for a folder with an adapter", "--model cannot be combined with the job or model %s", app.Clip(word))
+		return app.LocalModel{},
+			app.Invalid("--model is for a folder with an adapter", "--model cannot be combined with the job or model %s", app.Clip(word))
 	}
 	if strings.ContainsAny(word, `/\`) {
 		return app.LocalModel{}, app.Invalid(modelHint, "there is no folder %s", app.Clip(word))
@@ -115,7 +117,8 @@ func modelInFolder(c *app.Call, dir string, f disk.CacheFlags) (app.LocalModel, 
 	}
 	m.Base, err = cachedModel(c, base, f)
 	if client.IsNotFound(err) {
-		return m, &app.Error{Code: app.ExitRefused, Title: "the mesh has no base model " + app.Clip(base) + " for the adapter", Hint: "choose a folder or another name with --model"}
+		return m, &app.Error{Code: app.ExitRefused, Title: "the mesh has no base model " + app.Clip(base) + " for the adapter",
+			Hint: "choose a folder or another name with --model"}
 	}
 	return m, err
 }

@@ -60,7 +60,8 @@ func hubOf(t *testing.T, files fs.FS) *httptest.Server {
 func runImport(t *testing.T, source, cache string) app.Imported {
 	t.Helper()
 	phases := map[string]bool{}
-	found, err := Models{}.Import(context.Background(), app.ImportRequest{Source: source, OutDir: filepath.Join(t.TempDir(), "out"), CacheDir: cache, Progress: func(phase string, _, _ int64) { phases[phase] = true }, Notice: func(string) {}})
+	found, err := Models{}.Import(context.Background(), app.ImportRequest{Source: source, OutDir: filepath.Join(t.TempDir(), "out"),
+		CacheDir: cache, Progress: func(phase string, _, _ int64) { phases[phase] = true }, Notice: func(string) {}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -109,10 +110,11 @@ func TestAModelIsTheSameFromEverySource(t *testing.T) {
 		return fmt.Sprintf(`{"mediaType":"application/vnd.ollama.image.%s","digest":"sha256:%s","size":%d}`, kind, hash, size)
 	}
 	for name, text := range map[string]string{
-		"blobs/sha256-" + hash:                                 string(data),
-		"blobs/sha256-" + licenseHash:                          license,
-		"manifests/registry.ollama.ai/library/mini/latest":     fmt.Sprintf(`{"layers":[%s]}`, layer("model", hash, len(data))),
-		"manifests/registry.ollama.ai/library/licensed/latest": fmt.Sprintf(`{"layers":[%s,%s]}`, layer("model", hash, len(data)), layer("license", licenseHash, len(license))),
+		"blobs/sha256-" + hash:                             string(data),
+		"blobs/sha256-" + licenseHash:                      license,
+		"manifests/registry.ollama.ai/library/mini/latest": fmt.Sprintf(`{"layers":[%s]}`, layer("model", hash, len(data))),
+		"manifests/registry.ollama.ai/library/licensed/latest": fmt.Sprintf(`{"layers":[%s,%s]}`,
+			layer("model", hash, len(data)), layer("license", licenseHash, len(license))),
 	} {
 		path := filepath.Join(store, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
@@ -133,7 +135,8 @@ func TestAModelIsTheSameFromEverySource(t *testing.T) {
 	// The license from Ollama is recorded with the model, for model cards, and stored as a
 	// file, for users of the tuned model.
 	out := filepath.Join(t.TempDir(), "licensed")
-	licensed, err := Models{}.Import(t.Context(), app.ImportRequest{Source: "ollama:licensed", OutDir: out, Progress: func(string, int64, int64) {}})
+	licensed, err := Models{}.Import(t.Context(),
+		app.ImportRequest{Source: "ollama:licensed", OutDir: out, Progress: func(string, int64, int64) {}})
 	if err != nil || licensed.License != "apache-2.0" {
 		t.Errorf("%+v, %v", licensed, err)
 	}

@@ -34,7 +34,8 @@ func TestPreviewErrorsAreExplained(t *testing.T) {
 		{good, "", `{"text_column":"zzz"}`, `Error: good.csv, column "zzz": the file has no such column; its columns are: text, label` + "\nHint: "},
 		{empty, "", `{}`, "Error: empty.csv: the file is empty\nHint: "},
 	} {
-		_, err := Preview(t.Context(), app.PreviewRequest{File: c.file, Name: filepath.Base(c.file), ModelDir: c.model, Config: json.RawMessage(c.config)})
+		_, err := Preview(t.Context(),
+			app.PreviewRequest{File: c.file, Name: filepath.Base(c.file), ModelDir: c.model, Config: json.RawMessage(c.config)})
 		var said strings.Builder
 		if code := app.Report(&said, err); code != app.ExitUsage || !strings.HasPrefix(said.String(), c.want) {
 			t.Errorf("%s: code %d, %q, want %q", c.config, code, said.String(), c.want)

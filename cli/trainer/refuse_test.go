@@ -71,7 +71,8 @@ func listening(t *testing.T, files fs.FS) (endpoint string, weights func() int) 
 func pullFails(t *testing.T, source, cache string) error {
 	t.Helper()
 	out := filepath.Join(t.TempDir(), "out")
-	_, err := Models{}.Import(context.Background(), app.ImportRequest{Source: source, Name: source, OutDir: out, CacheDir: cache, Progress: func(string, int64, int64) {}, Notice: func(string) {}})
+	_, err := Models{}.Import(context.Background(), app.ImportRequest{Source: source, Name: source,
+		OutDir: out, CacheDir: cache, Progress: func(string, int64, int64) {}, Notice: func(string) {}})
 	if err == nil {
 		t.Fatal("taken")
 	}
@@ -93,10 +94,11 @@ func TestAModelThatIsRefusedLeavesNothing(t *testing.T) {
 		change  map[string]any
 		fetched bool
 	}{
-		"fetch hf:org/mini@main: model: unsupported architectures [Phi3ForCausalLM]": {map[string]any{"architectures": []string{"Phi3ForCausalLM"}}, false},
-		"fetch hf:org/mini@main: the tokenizer has":                                  {map[string]any{"vocab_size": 20}, false},
-		"fetch hf:org/mini@main: the weights are":                                    {map[string]any{"num_hidden_layers": 99}, false},
-		"import hf:org/mini: tensor model.layers.0.mlp.gate_proj.weight has shape":   {map[string]any{"intermediate_size": 64}, true},
+		"fetch hf:org/mini@main: model: unsupported architectures [Phi3ForCausalLM]": {
+			map[string]any{"architectures": []string{"Phi3ForCausalLM"}}, false},
+		"fetch hf:org/mini@main: the tokenizer has":                                {map[string]any{"vocab_size": 20}, false},
+		"fetch hf:org/mini@main: the weights are":                                  {map[string]any{"num_hidden_layers": 99}, false},
+		"import hf:org/mini: tensor model.layers.0.mlp.gate_proj.weight has shape": {map[string]any{"intermediate_size": 64}, true},
 	} {
 		endpoint, weights := listening(t, mini(t, c.change))
 		t.Setenv("HF_ENDPOINT", endpoint)

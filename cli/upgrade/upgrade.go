@@ -137,10 +137,12 @@ func (u *upgrade) finish(ctx context.Context) error {
 // prepare finds out what is installed on this machine.
 func (u *upgrade) prepare() (err error) {
 	if runtime.GOOS == "windows" {
-		return app.Invalid("download the new release and replace tunemesh.exe yourself", "upgrade does not work on Windows, which protects running programs")
+		return app.Invalid("download the new release and replace tunemesh.exe yourself",
+			"upgrade does not work on Windows, which protects running programs")
 	}
 	if u.key == "" {
-		return app.Invalid("add --release-key with the public key of the releases", "this program was built without the key that releases are signed with")
+		return app.Invalid("add --release-key with the public key of the releases",
+			"this program was built without the key that releases are signed with")
 	}
 	if u.Program, err = os.Executable(); err != nil {
 		return err

@@ -43,7 +43,8 @@ func logPrefix(e api.Event, style format.Style, where *time.Location) string {
 		level = style.Warn(level)
 	}
 	stage := format.Clean(cmp.Or(e.Stage, "job"))
-	return fmt.Sprintf("%s  %s  %s  ", style.Faint(e.Timestamp.In(where).Format(time.TimeOnly)), level, format.Fit(stage, max(format.Width(stage), 13)))
+	return fmt.Sprintf("%s  %s  %s  ",
+		style.Faint(e.Timestamp.In(where).Format(time.TimeOnly)), level, format.Fit(stage, max(format.Width(stage), 13)))
 }
 
 // label returns an event's level or, if that says less, its type.

@@ -44,7 +44,8 @@ func golden(t *testing.T, name, got string) {
 // job returns a job in the middle of training.
 func job() api.JobDetail {
 	pipeline := api.DefaultPipeline().Normalize()
-	j := api.JobDetail{Job: api.Job{JobSpec: api.JobSpec{ID: "job_01JDCK3V5W8M2N4P6Q7R8S9T0V", Name: "support tickets"}, State: api.JobRunning, StartedAt: p(noon.Add(-90 * time.Second)), Index: 7}}
+	j := api.JobDetail{Job: api.Job{JobSpec: api.JobSpec{ID: "job_01JDCK3V5W8M2N4P6Q7R8S9T0V", Name: "support tickets"},
+		State: api.JobRunning, StartedAt: p(noon.Add(-90 * time.Second)), Index: 7}}
 	states := []api.StageState{api.StageSucceeded, api.StageSkipped, api.StageSucceeded, api.StageRunning, api.StagePending, api.StagePending}
 	for i, n := range pipeline.Stages {
 		s := api.Stage{StageSpec: n, After: pipeline.After(n.Name), State: states[i]}
@@ -60,7 +61,8 @@ func job() api.JobDetail {
 }
 
 func metric(seq uint64, step int64, loss float64) api.Event {
-	return api.Event{Seq: seq, Timestamp: noon.Add(-3 * time.Second), Type: api.EventMetric, Level: api.LevelInfo, Stage: "training", Attempt: 1, Step: &step, Loss: &loss, SamplesPerSec: p(311.42),
+	return api.Event{Seq: seq, Timestamp: noon.Add(-3 * time.Second), Type: api.EventMetric,
+		Level: api.LevelInfo, Stage: "training", Attempt: 1, Step: &step, Loss: &loss, SamplesPerSec: p(311.42),
 		Progress: &api.Progress{Done: step, Total: 240, Unit: "steps", ETASeconds: 61}}
 }
 
@@ -72,7 +74,8 @@ func training() *view.State {
 	for i := int64(1); i <= 12; i++ {
 		s.Apply(metric(uint64(i+1), i*10, 3/float64(i)))
 	}
-	s.Apply(api.Event{Seq: 14, Timestamp: noon.Add(-2 * time.Second), Level: api.LevelInfo, Stage: "training", Message: "epoch 1 is done", Checkpoint: "epoch_1"})
+	s.Apply(api.Event{Seq: 14, Timestamp: noon.Add(-2 * time.Second), Level: api.LevelInfo,
+		Stage: "training", Message: "epoch 1 is done", Checkpoint: "epoch_1"})
 	return s
 }
 
@@ -85,16 +88,19 @@ func draw(s *view.State, f view.Frame) string { return strings.Join(s.Lines(f), 
 func TestLiveView(t *testing.T) {
 	retry := training()
 	j := job()
-	j.Stages[3].State, j.Stages[3].Tries, j.Stages[3].MaxAttempts, j.Stages[3].NotBefore, j.Stages[3].StartedAt = api.StageReady, 1, 3, p(noon.Add(4*time.Second)), nil
+	j.Stages[3].State, j.Stages[3].Tries, j.Stages[3].MaxAttempts, j.Stages[3].NotBefore, j.Stages[3].StartedAt = api.StageReady,
+		1, 3, p(noon.Add(4*time.Second)), nil
 	retry.SetJob(j)
 	waiting := training()
 	j = job()
-	j.Stages[3].State, j.Stages[3].StartedAt, j.Stages[3].WaitReason = api.StageReady, nil, "no node has a GPU with 8 GiB free; closest: n1 (CPU only)"
+	j.Stages[3].State, j.Stages[3].StartedAt, j.Stages[3].WaitReason = api.StageReady,
+		nil, "no node has a GPU with 8 GiB free; closest: n1 (CPU only)"
 	waiting.SetJob(j)
 	failed := training()
 	j = job()
 	j.State, j.FinishedAt = api.JobFailed, p(noon)
-	j.Stages[3].State, j.Stages[3].FinishedAt, j.Stages[3].Error = api.StageFailed, p(noon), &api.StageError{Code: "LOSS_IS_NAN", Message: "the loss is not a number", Field: "training.learning_rate"}
+	j.Stages[3].State, j.Stages[3].FinishedAt, j.Stages[3].Error = api.StageFailed, p(noon),
+		&api.StageError{Code: "LOSS_IS_NAN", Message: "the loss is not a number", Field: "training.learning_rate"}
 	j.Stages[4].State, j.Stages[5].State = api.StageCancelled, api.StageCancelled
 	failed.SetJob(j)
 	away := training()
@@ -105,7 +111,8 @@ func TestLiveView(t *testing.T) {
 	finishing.Apply(last)
 	fresh := &view.State{}
 	fresh.SetJob(job())
-	for name, s := range map[string]*view.State{"training": training(), "retry": retry, "waiting": waiting, "failed": failed, "away": away, "finishing": finishing, "fresh": fresh} {
+	for name, s := range map[string]*view.State{"training": training(), "retry": retry,
+		"waiting": waiting, "failed": failed, "away": away, "finishing": finishing, "fresh": fresh} {
 		golden(t, "live-"+name+".golden", draw(s, frame(100)))
 	}
 	golden(t, "live-narrow.golden", draw(training(), frame(60)))
@@ -131,11 +138,14 @@ func TestNoLineIsWiderThanTheScreen(t *testing.T) {
 		j.Name = rapid.String().Draw(t, "name")
 		for i := range j.Stages {
 			st := &j.Stages[i]
-			st.State = rapid.SampledFrom([]api.StageState{api.StagePending, api.StageReady, api.StageRunning, api.StageSucceeded, api.StageFailed, api.StageCancelled, api.StageSkipped}).Draw(t, "state")
+			st.State = rapid.SampledFrom([]api.StageState{api.StagePending, api.StageReady, api.StageRunning,
+				api.StageSucceeded, api.StageFailed, api.StageCancelled, api.StageSkipped}).Draw(t, "state")
 			st.WaitReason, st.NodeID = rapid.String().Draw(t, "reason"), rapid.String().Draw(t, "node")
 			st.Error = &api.StageError{Code: "X", Message: rapid.String().Draw(t, "error")}
-			s.Apply(api.Event{Stage: st.Name, Message: rapid.String().Draw(t, "message"), Loss: p(rapid.Float64().Draw(t, "loss")), SamplesPerSec: p(rapid.Float64().Draw(t, "rate")),
-				Progress: &api.Progress{Done: rapid.Int64().Draw(t, "done"), Total: rapid.Int64().Draw(t, "total"), Unit: rapid.String().Draw(t, "unit"), ETASeconds: rapid.Float64().Draw(t, "eta")}})
+			s.Apply(api.Event{Stage: st.Name, Message: rapid.String().Draw(t, "message"),
+				Loss: p(rapid.Float64().Draw(t, "loss")), SamplesPerSec: p(rapid.Float64().Draw(t, "rate")),
+				Progress: &api.Progress{Done: rapid.Int64().Draw(t, "done"), Total: rapid.Int64().Draw(t, "total"),
+					Unit: rapid.String().Draw(t, "unit"), ETASeconds: rapid.Float64().Draw(t, "eta")}})
 		}
 		s.SetJob(j)
 		f := frame(rapid.IntRange(0, 200).Draw(t, "width"))
@@ -173,7 +183,8 @@ func TestManyStagesShowThoseThatRun(t *testing.T) {
 	f := frame(80)
 	f.Height = 20
 	text := draw(s, f)
-	if n := strings.Count(text, "\n"); n > 20 || !strings.Contains(text, "part-30") || !strings.Contains(text, "above") || !strings.Contains(text, "below") {
+	if n := strings.Count(text, "\n"); n > 20 || !strings.Contains(text, "part-30") ||
+		!strings.Contains(text, "above") || !strings.Contains(text, "below") {
 		t.Errorf("%d lines:\n%s", n, text)
 	}
 }
@@ -236,7 +247,8 @@ func TestPlainProgressLinesAreRateLimited(t *testing.T) {
 	if len(got) != 2 {
 		t.Errorf("ten seconds of numbers made %d lines, want 2", len(got))
 	}
-	got = plain.Event(api.Event{Type: api.EventState, Level: api.LevelInfo, Stage: "training", From: "running", To: "succeeded", Timestamp: noon.Add(11 * time.Second)})
+	got = plain.Event(api.Event{Type: api.EventState, Level: api.LevelInfo, Stage: "training",
+		From: "running", To: "succeeded", Timestamp: noon.Add(11 * time.Second)})
 	if len(got) != 2 || !strings.Contains(got[0], "99/240 steps") || !strings.Contains(got[1], "succeeded") {
 		t.Errorf("the end of a stage made %q, want its last numbers and its state", got)
 	}
@@ -247,7 +259,8 @@ func TestPlainProgressLinesAreRateLimited(t *testing.T) {
 
 func TestPlainLinesAreWrapped(t *testing.T) {
 	plain := view.Plain{Width: 60, Where: time.UTC}
-	got := plain.Event(api.Event{Timestamp: noon, Level: api.LevelWarn, Stage: "validation", ErrorCode: "DUPLICATE_ROWS", Message: "62 rows repeat an earlier one; the first is kept", Fields: json.RawMessage(`{"count":62}`)})
+	got := plain.Event(api.Event{Timestamp: noon, Level: api.LevelWarn, Stage: "validation", ErrorCode: "DUPLICATE_ROWS",
+		Message: "62 rows repeat an earlier one; the first is kept", Fields: json.RawMessage(`{"count":62}`)})
 	want := []string{
 		"12:00:00  WARN    validation     DUPLICATE_ROWS: 62 rows",
 		"                                 repeat an earlier one; the",
@@ -277,7 +290,9 @@ func TestAReasonForWaitingIsPrintedOnce(t *testing.T) {
 func TestLogLineOfAnyEvent(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		fields, _ := json.Marshal(map[string]string{"k": rapid.String().Draw(t, "field")})
-		line := view.LogLine(api.Event{Level: rapid.String().Draw(t, "level"), Stage: rapid.String().Draw(t, "stage"), Message: rapid.String().Draw(t, "message"), NodeID: rapid.String().Draw(t, "node"), To: rapid.String().Draw(t, "to"), ErrorCode: rapid.String().Draw(t, "code"), Fields: fields}, format.Style{}, time.UTC)
+		line := view.LogLine(api.Event{Level: rapid.String().Draw(t, "level"), Stage: rapid.String().Draw(t, "stage"),
+			Message: rapid.String().Draw(t, "message"), NodeID: rapid.String().Draw(t, "node"), To: rapid.String().Draw(t, "to"),
+			ErrorCode: rapid.String().Draw(t, "code"), Fields: fields}, format.Style{}, time.UTC)
 		for _, r := range line {
 			if r < ' ' || r == 0x7f {
 				t.Fatalf("control character in %q", line)
@@ -307,7 +322,8 @@ func TestTransferLine(t *testing.T) {
 		want string
 	}{
 		{view.Transfer{Name: "tickets.csv", Done: 0, Total: 10_000_000}, "tickets.csv  ░░░░░░░░░░░░░░░░░░░░░░░░░░░░░░  0 B of 10 MB"},
-		{view.Transfer{Name: "tickets.csv", Done: 5_000_000, Total: 10_000_000, Elapsed: 2 * time.Second}, "tickets.csv  ███████████████░░░░░░░░░░░░░░░  5.0 MB of 10 MB  2.5 MB/s  ETA 2.0s"},
+		{view.Transfer{Name: "tickets.csv", Done: 5_000_000, Total: 10_000_000, Elapsed: 2 * time.Second},
+			"tickets.csv  ███████████████░░░░░░░░░░░░░░░  5.0 MB of 10 MB  2.5 MB/s  ETA 2.0s"},
 		{view.Transfer{Name: "stdin", Done: 5_000_000, Total: -1, Elapsed: 2 * time.Second}, "stdin  5.0 MB  2.5 MB/s  2.0s"},
 	} {
 		if got := c.t.Line(99, format.Style{}); got != c.want {

@@ -52,7 +52,8 @@ func (s *liveShow) tick(st *view.State) error {
 	if now := app.ScreenOf(s.o.Out, os.Getenv); now.Terminal { // the window may have been resized
 		scr.Width, scr.Height = now.Width, now.Height
 	}
-	return s.d.draw(st.Lines(view.Frame{Width: scr.Width, Height: scr.Height - 1, Style: scr.Style, Now: s.o.Now(), Tick: s.frames / 2, Hint: s.o.Hint}))
+	return s.d.draw(st.Lines(view.Frame{Width: scr.Width, Height: scr.Height - 1,
+		Style: scr.Style, Now: s.o.Now(), Tick: s.frames / 2, Hint: s.o.Hint}))
 }
 
 func (s *liveShow) end(st *view.State) error {

@@ -40,7 +40,8 @@ func (o outcome) cells() []string {
 	var notes []string
 	for _, code := range o.codes {
 		// Every file of the corpus is small, which has warnings of its own.
-		if !slices.Contains([]string{"TOO_FEW_ROWS", "EMPTY_SPLIT", "RARE_CLASS", "CLASS_WITHOUT_SAMPLES"}, code) && !slices.Contains(notes, code) {
+		if !slices.Contains([]string{"TOO_FEW_ROWS", "EMPTY_SPLIT", "RARE_CLASS", "CLASS_WITHOUT_SAMPLES"}, code) &&
+			!slices.Contains(notes, code) {
 			notes = append(notes, code)
 		}
 	}
@@ -117,7 +118,8 @@ func (o outcome) agrees(t *testing.T, who string, p *contract.Preview) {
 		}
 		return
 	}
-	if columns := columnsOf(append(p.ChatColumns, p.InputColumn, p.ContextColumn, p.LabelColumn, p.SplitColumn)...); p.Task != o.task || columns != o.columns {
+	if columns := columnsOf(append(p.ChatColumns, p.InputColumn, p.ContextColumn, p.LabelColumn, p.SplitColumn)...); p.Task != o.task ||
+		columns != o.columns {
 		t.Errorf("%s: %s on %s, but the stages say %s on %s", who, p.Task, columns, o.task, o.columns)
 	}
 	if samples := fmt.Sprintf("%d of %d", p.Samples, p.Rows); samples != o.samples {

@@ -39,7 +39,8 @@ func addModel(t *testing.T, c *client.Client, name, part, rules, template string
 	}
 	manifest := api.ModelManifest{Architecture: "LlamaForCausalLM"}
 	for file, data := range files {
-		manifest.Files = append(manifest.Files, api.ModelFile{Name: file, Size: int64(len(data)), SHA256: fmt.Sprintf("%x", sha256.Sum256([]byte(data)))})
+		manifest.Files = append(manifest.Files,
+			api.ModelFile{Name: file, Size: int64(len(data)), SHA256: fmt.Sprintf("%x", sha256.Sum256([]byte(data)))})
 	}
 	places, err := c.RequestModelUploads(t.Context(), name, manifest.Files)
 	for _, p := range places {

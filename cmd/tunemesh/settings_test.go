@@ -21,7 +21,8 @@ var services = []string{"controlplane", "nodeagent", "dev"}
 
 const settingsHead = `# Settings of servers and nodes
 
-These settings are for ` + "`tunemesh controlplane`, `nodeagent` and `dev`" + `, the commands that keep running. What a job does is set elsewhere: [job settings](config.md).
+These settings are for ` + "`tunemesh controlplane`, `nodeagent` and `dev`" +
+	`, the commands that keep running. What a job does is set elsewhere: [job settings](config.md).
 
 ## Three ways to set them
 
@@ -38,9 +39,12 @@ tunemesh config example nodeagent     # prints a file to start with
 tunemesh config show --effective      # says each value, and where it comes from
 ` + "```" + `
 
-A service of the system has an environment of its own. This shows what it uses: ` + "`sudo tunemesh config show --pid $(systemctl show -P MainPID tunemesh-nodeagent)`" + `
+A service of the system has an environment of its own. This shows what it uses: ` +
+	"`sudo tunemesh config show --pid $(systemctl show -P MainPID tunemesh-nodeagent)`" + `
 
-**The file** is ` + "`/etc/tunemesh/controlplane.yaml`, `nodeagent.yaml` or `dev.yaml`. If there is one in `~/.config/tunemesh`, it is read instead. `--config FILE` or `TUNEMESH_CONFIG`" + ` name another one. A wrong name in it stops the start, with the line and the name that you probably meant. Changes count from the next start of the service.
+**The file** is ` +
+	"`/etc/tunemesh/controlplane.yaml`, `nodeagent.yaml` or `dev.yaml`. If there is one in `~/.config/tunemesh`, it is read instead. `--config FILE` or `TUNEMESH_CONFIG`" +
+	` name another one. A wrong name in it stops the start, with the line and the name that you probably meant. Changes count from the next start of the service.
 
 Two services can share a file. What is in a section counts for that service only:
 
@@ -53,7 +57,8 @@ nodeagent:
   label: {room: 3.14, team: speech}
 ` + "```" + `
 
-**Lists** are separated by commas in a variable: ` + "`TUNEMESH_SERVER=https://10.0.0.5:7700,https://10.0.0.6:7700`, `TUNEMESH_LABEL=room=3.14,team=speech`" + `. If an entry contains a comma, write the list as in the file.
+**Lists** are separated by commas in a variable: ` +
+	"`TUNEMESH_SERVER=https://10.0.0.5:7700,https://10.0.0.6:7700`, `TUNEMESH_LABEL=room=3.14,team=speech`" + `. If an entry contains a comma, write the list as in the file.
 
 **Secrets** have a variable, and a setting with the path of a file that contains nothing else. They are never shown. The Redis URL may contain a password: if you write it into the settings file, let only the service read that file.
 
@@ -128,7 +133,8 @@ func TestAServiceDoesNotStartWithAMistakeInItsFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, name := range services {
-		if r := line(t.Context(), name, "--config", path); r.code != app.ExitUsage || !strings.Contains(r.err, path+":2") || !strings.Contains(r.err, "did you mean log_format?") {
+		if r := line(t.Context(), name, "--config", path); r.code != app.ExitUsage ||
+			!strings.Contains(r.err, path+":2") || !strings.Contains(r.err, "did you mean log_format?") {
 			t.Errorf("%s: exit code %d, %s", name, r.code, r.err)
 		}
 	}

@@ -48,12 +48,15 @@ func TestAZeroSetOnTheCommandLineIsAZero(t *testing.T) {
 		}
 		return c.WithDefaults()
 	}
-	plain, zero := config(), config("seed=0", "training.dropout=0", "training.warmup_ratio=0", "training.weight_decay=0.0", "training.max_grad_norm=0",
-		"training.early_stopping_min_delta=0", "training.load_best=false", "evaluation.sample_answers=0", "validation.max_missing_fraction=0")
+	plain, zero := config(),
+		config("seed=0", "training.dropout=0", "training.warmup_ratio=0", "training.weight_decay=0.0", "training.max_grad_norm=0",
+			"training.early_stopping_min_delta=0", "training.load_best=false", "evaluation.sample_answers=0", "validation.max_missing_fraction=0")
 	tr := zero.Training
 	for field, is := range map[string]float64{
-		"seed": float64(zero.Seed), "dropout": tr.Dropout, "warmup_ratio": tr.WarmupRatio, "weight_decay": tr.WeightDecay, "max_grad_norm": tr.MaxGradNorm,
-		"early_stopping_min_delta": tr.MinDelta, "sample_answers": float64(zero.Evaluation.SampleAnswers), "max_missing_fraction": zero.Validation.MaxMissingFraction,
+		"seed": float64(zero.Seed), "dropout": tr.Dropout, "warmup_ratio": tr.WarmupRatio,
+		"weight_decay": tr.WeightDecay, "max_grad_norm": tr.MaxGradNorm,
+		"early_stopping_min_delta": tr.MinDelta, "sample_answers": float64(zero.Evaluation.SampleAnswers),
+		"max_missing_fraction": zero.Validation.MaxMissingFraction,
 	} {
 		if is != 0 {
 			t.Errorf("%s=0 became %v", field, is)
@@ -66,7 +69,8 @@ func TestAZeroSetOnTheCommandLineIsAZero(t *testing.T) {
 		t.Errorf("the defaults are zeros themselves, so the test proves nothing: %+v", p)
 	}
 	// A zero overrides an earlier value, and null restores the default.
-	if c := config("training.dropout=0.5", "training.dropout=0", "training.warmup_ratio=0", "training.warmup_ratio=null"); c.Training.Dropout != 0 || c.Training.WarmupRatio != plain.Training.WarmupRatio {
+	if c := config("training.dropout=0.5", "training.dropout=0", "training.warmup_ratio=0",
+		"training.warmup_ratio=null"); c.Training.Dropout != 0 || c.Training.WarmupRatio != plain.Training.WarmupRatio {
 		t.Errorf("%+v", c.Training)
 	}
 }

@@ -58,7 +58,8 @@ func TestAProgramLogsInAtTheProvider(t *testing.T) {
 	p.Approve(code.UserCode, "anna")
 	in := must(m.FinishDevice(ctx, stranger, api.DeviceWait{DeviceCode: code.DeviceCode, Client: "tunemesh on laptop"}))
 	profile := must(m.Profile(m.caller(in.Token)))
-	if !strings.HasPrefix(code.URL, "http") || profile.Name != "Anna" || len(profile.Sessions) != 1 || profile.Sessions[0].Name != "tunemesh on laptop" {
+	if !strings.HasPrefix(code.URL, "http") || profile.Name != "Anna" ||
+		len(profile.Sessions) != 1 || profile.Sessions[0].Name != "tunemesh on laptop" {
 		t.Errorf("approved at %s: %+v", code.URL, profile)
 	}
 }

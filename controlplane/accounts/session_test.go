@@ -59,15 +59,16 @@ func TestEverySecretHasItsLifetime(t *testing.T) {
 		secret string
 		want   time.Duration
 	}{
-		"a browser":                     {m.signIn(api.SignIn{Email: annas, Password: password}), 7 * day},
-		"a refresh token":               {login.RefreshToken, 30 * day},
-		"an access token":               {login.Token, 10 * time.Minute},
-		"a code":                        {must(m.CreateSignInCode(ctx, anna)).Code, 10 * time.Minute},
-		"an invitation":                 {must(m.Invite(ctx, m.root, annas)).Code, 7 * day},
-		"a token to join":               {m.token(m.root, api.TokenRequest{Role: api.RoleNode}), day},
-		"a short token's browser":       {m.signIn(api.SignIn{Token: short}), 5 * time.Minute},
-		"a short token's code":          {must(m.CreateSignInCode(ctx, m.caller(short))).Code, 5 * time.Minute},
-		"a short token's invitation":    {must(m.CreateUser(ctx, m.caller(short), "", api.UserRequest{Email: bens})).Invitation.Code, 5 * time.Minute},
+		"a browser":               {m.signIn(api.SignIn{Email: annas, Password: password}), 7 * day},
+		"a refresh token":         {login.RefreshToken, 30 * day},
+		"an access token":         {login.Token, 10 * time.Minute},
+		"a code":                  {must(m.CreateSignInCode(ctx, anna)).Code, 10 * time.Minute},
+		"an invitation":           {must(m.Invite(ctx, m.root, annas)).Code, 7 * day},
+		"a token to join":         {m.token(m.root, api.TokenRequest{Role: api.RoleNode}), day},
+		"a short token's browser": {m.signIn(api.SignIn{Token: short}), 5 * time.Minute},
+		"a short token's code":    {must(m.CreateSignInCode(ctx, m.caller(short))).Code, 5 * time.Minute},
+		"a short token's invitation": {must(m.CreateUser(ctx, m.caller(short), "", api.UserRequest{Email: bens})).Invitation.Code,
+			5 * time.Minute},
 		"a short token's endless token": {m.token(m.caller(short), api.TokenRequest{Role: api.RoleUser, TTL: "never"}), 5 * time.Minute},
 	} {
 		if got := m.caller(c.secret).ExpiresAt.Sub(m.now); got > c.want || got <= c.want-time.Second { // JWTs have whole seconds

@@ -105,7 +105,8 @@ func TestWhoSharesARateLimit(t *testing.T) {
 	must(m.ChangeUser(t.Context(), m.root, bens, api.UserChange{Admin: new(false)}))
 	program := m.token(m.root, api.TokenRequest{Role: api.RoleUser})
 	unlimited := m.token(m.root, api.TokenRequest{Role: api.RoleAdmin, Unlimited: true})
-	node, expired := m.token(m.root, api.TokenRequest{Role: api.RoleNode, TTL: "1s"}), m.token(ben, api.TokenRequest{Role: api.RoleUser, TTL: "1s"})
+	node, expired := m.token(m.root, api.TokenRequest{Role: api.RoleNode, TTL: "1s"}),
+		m.token(ben, api.TokenRequest{Role: api.RoleUser, TTL: "1s"})
 	m.now = m.now.Add(time.Minute)
 	session := func(token string) api.Token { return m.caller(m.signIn(api.SignIn{Token: token})) }
 	for name, c := range map[string]struct {

@@ -39,7 +39,8 @@ func newMesh(t *testing.T, memory int64) *mesh {
 		t.Fatal(err)
 	}
 	m := &mesh{t: t, store: store, curves: map[string][]api.Curve{}, events: map[string][]api.Event{},
-		shape: plan.Shape{Hidden: 2048, Intermediate: 5632, Layers: 22, Heads: 32, KVHeads: 4, HeadDim: 64, Vocab: 32000, Context: 2048, DType: "BF16"}}
+		shape: plan.Shape{Hidden: 2048, Intermediate: 5632, Layers: 22, Heads: 32,
+			KVHeads: 4, HeadDim: 64, Vocab: 32000, Context: 2048, DType: "BF16"}}
 	m.apply(state.CreateDataset{Dataset: api.Dataset{ID: dataset, Name: "tickets.csv"}})
 	m.apply(state.CreateModel{Model: api.Model{Name: "base", SHA256: "1"}})
 	m.apply(state.UpsertNode{Node: api.Node{ID: "box", Name: "box", Capability: api.Capability{
@@ -64,7 +65,8 @@ func (m *mesh) apply(c state.Command) state.Result {
 func (m *mesh) ended(training string, report api.AttemptReport, events ...api.Event) string {
 	id := fmt.Sprintf("job_01JD%022d", m.store.Index())
 	at := time.Unix(int64(m.store.Index()), 0)
-	m.apply(state.CreateJob{Spec: api.JobSpec{ID: id, DatasetID: dataset, Config: []byte(`{"training":{` + training + `}}`)}, Model: "base", At: at,
+	m.apply(state.CreateJob{Spec: api.JobSpec{ID: id, DatasetID: dataset, Config: []byte(`{"training":{` + training + `}}`)},
+		Model: "base", At: at,
 		Pipeline: api.Pipeline{Stages: []api.StageSpec{{Name: "training", Kind: api.KindTraining, MaxAttempts: 1}}}})
 	fence := m.apply(state.PlaceAttempts{Placements: []state.Placement{{JobID: id, Stage: "training", NodeID: "box", At: at}}}).Placed[0].Fence
 	m.apply(state.ReportAttempts{Reports: []state.Report{{Fence: fence, Report: report, At: at}}})
@@ -190,7 +192,8 @@ func TestSuggestedSettingsFollowTheData(t *testing.T) {
 }
 
 func TestSuggestionsKeepWhatIsDecided(t *testing.T) {
-	a := newMesh(t, 8<<30).suggest(api.ConfigRequest{Data: &api.PlanData{Samples: 100}, Config: []byte(`{"model":"base","training":{"epochs":2}}`)})
+	a := newMesh(t, 8<<30).suggest(api.ConfigRequest{Data: &api.PlanData{Samples: 100},
+		Config: []byte(`{"model":"base","training":{"epochs":2}}`)})
 	if a.Epochs != 2 || string(a.ConfigPatch) != `{"training":{"rank":16}}` || a.Choices[0].Note != "the model that you have chosen" {
 		t.Errorf("%s: %+v", a.ConfigPatch, a)
 	}
@@ -286,7 +289,8 @@ func TestFailedJobsAreDiagnosed(t *testing.T) {
 		event       api.Event
 		rule, patch string
 	}{
-		"cause in the log":   {failed("crashed", "CRASHED", "it crashed"), api.Event{Message: "CUDA out of memory"}, "gpu_out_of_memory", smaller},
+		"cause in the log": {failed("crashed", "CRASHED", "it crashed"),
+			api.Event{Message: "CUDA out of memory"}, "gpu_out_of_memory", smaller},
 		"cause in the error": {failed("crashed", "CRASHED", crash), api.Event{}, "gpu_out_of_memory", smaller},
 		"settings in the event": {failed("resources", "DOES_NOT_FIT", "too large"),
 			api.Event{ErrorCode: "DOES_NOT_FIT", Fields: []byte(`{"config_patch":` + smaller + `}`)}, "does_not_fit", smaller},

@@ -45,7 +45,8 @@ func TestMain(m *testing.M) {
 func raw(t *testing.T, e *artifacts.Embedded) *minio.Client {
 	t.Helper()
 	c := e.Config()
-	m, err := minio.New(c.Endpoint, &minio.Options{Creds: credentials.NewStaticV4(c.AccessKey, c.SecretKey, ""), Region: "us-east-1", Transport: &http.Transport{DisableKeepAlives: true}})
+	m, err := minio.New(c.Endpoint, &minio.Options{Creds: credentials.NewStaticV4(c.AccessKey, c.SecretKey, ""),
+		Region: "us-east-1", Transport: &http.Transport{DisableKeepAlives: true}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -362,7 +363,8 @@ func TestMetadataCanBeStoredInSeparateFiles(t *testing.T) {
 	for _, life := range []string{"first", "second"} {
 		t.Run(life+" life", func(t *testing.T) {
 			ctx := t.Context()
-			e, err := artifacts.StartEmbedded(ctx, artifacts.EmbeddedConfig{Dir: dir, Command: s3test.Command(), Log: slog.New(slog.DiscardHandler), Sidecar: life == "first"})
+			e, err := artifacts.StartEmbedded(ctx,
+				artifacts.EmbeddedConfig{Dir: dir, Command: s3test.Command(), Log: slog.New(slog.DiscardHandler), Sidecar: life == "first"})
 			if err != nil {
 				t.Fatal(err)
 			}

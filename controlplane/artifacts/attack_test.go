@@ -53,8 +53,10 @@ func TestAnUploadIDCannotNameAnotherFolder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, id := range []string{"../../../blobs", "../../../../datasets/raw", m.UploadID + "/../../../../blobs", `..\..\..\blobs`, "..", ".", "/"} {
-		if _, err := s.PresignPart(ctx, api.BucketModels, key, id, api.UploadPart{Number: 1, SHA256: sum}, artifacts.AnySize); !errors.Is(err, artifacts.ErrNoUpload) {
+	for _, id := range []string{"../../../blobs", "../../../../datasets/raw",
+		m.UploadID + "/../../../../blobs", `..\..\..\blobs`, "..", ".", "/"} {
+		if _, err := s.PresignPart(ctx, api.BucketModels, key, id, api.UploadPart{Number: 1, SHA256: sum},
+			artifacts.AnySize); !errors.Is(err, artifacts.ErrNoUpload) {
 			t.Errorf("a link for a part of upload %q: got %v, want ErrNoUpload", id, err)
 		}
 		if err := s.CompleteMultipart(ctx, api.BucketModels, key, id, 4, sum); !errors.Is(err, artifacts.ErrNoUpload) {
@@ -270,7 +272,8 @@ func TestALinkCannotStoreAWebPageInTheEmbeddedStore(t *testing.T) {
 	}
 	u, _ := url.Parse(get)
 	resp, text := exchange(t, e.Config().Endpoint, "GET", u.RequestURI(), "", "Sec-Fetch-Mode: navigate", "Cookie: a=b")
-	if !bytes.Equal([]byte(text), page) || !strings.Contains(resp.Header.Get("Content-Type"), "octet-stream") || resp.Header.Get("Content-Encoding") != "" {
+	if !bytes.Equal([]byte(text), page) || !strings.Contains(resp.Header.Get("Content-Type"), "octet-stream") ||
+		resp.Header.Get("Content-Encoding") != "" {
 		t.Errorf("got %s %v %q, want the bytes as a download", resp.Status, resp.Header, text)
 	}
 }

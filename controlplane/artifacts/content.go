@@ -15,7 +15,8 @@ type ContentError struct {
 }
 
 func (e *ContentError) Error() string {
-	return fmt.Sprintf("artifact %q has SHA-256 %s in the object store, want %s (%s/%s)", e.Artifact.Name, e.Got, e.Artifact.SHA256, e.Artifact.Bucket, e.Artifact.Key)
+	return fmt.Sprintf("artifact %q has SHA-256 %s in the object store, want %s (%s/%s)",
+		e.Artifact.Name, e.Got, e.Artifact.SHA256, e.Artifact.Bucket, e.Artifact.Key)
 }
 
 // VerifyContent does what Verify does and also hashes every byte. It is for artifacts that

@@ -31,7 +31,8 @@ func TestNoKeyIsTheFolderOfAnother(t *testing.T) {
 				}
 				add(bucket, key)
 			case 1:
-				add(api.BucketCheckpoints, artifacts.CheckpointKey(j, name.Filter(func(s string) bool { return !strings.Contains(s, "/") }).Draw(t, "checkpoint"), f, "x/"+name.Draw(t, "name")+".f"))
+				add(api.BucketCheckpoints, artifacts.CheckpointKey(j,
+					name.Filter(func(s string) bool { return !strings.Contains(s, "/") }).Draw(t, "checkpoint"), f, "x/"+name.Draw(t, "name")+".f"))
 			case 2:
 				for _, n := range []string{"metrics.json", "training_curve.png", "model_card.json"} {
 					add(api.BucketArtifacts, j+"/"+n)
@@ -54,7 +55,8 @@ func TestNames(t *testing.T) {
 			t.Errorf("%q: %v", good, err)
 		}
 	}
-	for _, bad := range []string{"", "/a", "a/", "a//b", "..", "a/../b", ".hidden", "a b", "ü", "a\x00", "a\\b", strings.Repeat("a", 201), strings.Repeat("ab/", 200) + "x"} {
+	for _, bad := range []string{"", "/a", "a/", "a//b", "..", "a/../b", ".hidden", "a b",
+		"ü", "a\x00", "a\\b", strings.Repeat("a", 201), strings.Repeat("ab/", 200) + "x"} {
 		if artifacts.CheckName(bad) == nil {
 			t.Errorf("%q is allowed", bad)
 		}

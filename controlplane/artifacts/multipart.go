@@ -89,7 +89,8 @@ func (s *Store) PresignPart(ctx context.Context, bucket, key, id string, part ap
 	return s.sealPart(ctx, s.signer, bucket, key, id, part, size)
 }
 
-func (s *Store) sealPart(ctx context.Context, signer *minio.Client, bucket, key, id string, part api.UploadPart, size int64) (string, error) {
+func (s *Store) sealPart(ctx context.Context, signer *minio.Client,
+	bucket, key, id string, part api.UploadPart, size int64) (string, error) {
 	query := url.Values{"partNumber": {strconv.Itoa(part.Number)}, "uploadId": {id}}
 	return presignUpload(ctx, signer, bucket, key, s.lifetime(ctx), query, part.SHA256, size, transfer.HeaderChecksum)
 }

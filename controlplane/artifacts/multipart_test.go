@@ -135,7 +135,8 @@ func TestAnInterruptedMultipartUploadContinues(t *testing.T) {
 	if code := put(lost.UploadID, 0); code != http.StatusNotFound && code != 0 {
 		t.Errorf("the aborted upload still accepts parts: %d", code)
 	}
-	if m, err := s.BeginMultipart(ctx, bucket, key, first.UploadID, size, sum); err != nil || m.UploadID != first.UploadID || len(m.Parts) != 0 {
+	if m, err := s.BeginMultipart(ctx, bucket, key, first.UploadID, size, sum); err != nil ||
+		m.UploadID != first.UploadID || len(m.Parts) != 0 {
 		t.Fatalf("before the first part: %+v, %v", m, err)
 	}
 	wrong := bytes.Clone(bodies[0])

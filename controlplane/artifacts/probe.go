@@ -33,7 +33,8 @@ const (
 // Probe returns URLs to write, read and delete one object. It also deletes abandoned probes. For size,
 // see AnySize.
 func (s *Store) Probe(ctx context.Context, id string, now time.Time, size int64) (api.StoreProbe, error) {
-	p := api.StoreProbe{ID: id, Bucket: api.BucketArtifacts, Key: ProbePrefix + id, ExpiresAt: now.Add(probeTime).UTC(), MaxBytes: ProbeBytes, Time: now.UTC()}
+	p := api.StoreProbe{ID: id, Bucket: api.BucketArtifacts, Key: ProbePrefix + id,
+		ExpiresAt: now.Add(probeTime).UTC(), MaxBytes: ProbeBytes, Time: now.UTC()}
 	var err error
 	if p.PutURL, err = presignUpload(ctx, s.signer, p.Bucket, p.Key, probeTime, url.Values{}, "", size); err != nil {
 		return p, err
@@ -52,7 +53,8 @@ func (s *Store) sweepProbes(ctx context.Context, now time.Time) error {
 	ctx, cancel := context.WithCancel(ctx) // ends the listing early
 	defer cancel()
 	seen := 0
-	for o := range s.s3.ListObjects(ctx, api.BucketArtifacts, minio.ListObjectsOptions{Prefix: ProbePrefix, Recursive: true, MaxKeys: probesPerSweep}) {
+	for o := range s.s3.ListObjects(ctx, api.BucketArtifacts,
+		minio.ListObjectsOptions{Prefix: ProbePrefix, Recursive: true, MaxKeys: probesPerSweep}) {
 		if o.Err != nil {
 			return fmt.Errorf("artifacts: list %s/%s: %w", api.BucketArtifacts, ProbePrefix, o.Err)
 		}

@@ -68,7 +68,8 @@ func TestRemovingAJobFreesItsSpaceAndNothingElse(t *testing.T) {
 	_, key, _ := artifacts.PlaceKey(artifacts.PlaceMerged, job, 8, "model.safetensors")
 	id, err := core.NewMultipartUpload(ctx, api.BucketModels, key, minio.PutObjectOptions{})
 	if err == nil {
-		_, err = core.PutObjectPart(ctx, api.BucketModels, key, id, 1, strings.NewReader(string(data)), int64(len(data)), minio.PutObjectPartOptions{DisableContentSha256: true})
+		_, err = core.PutObjectPart(ctx, api.BucketModels, key, id, 1, strings.NewReader(string(data)),
+			int64(len(data)), minio.PutObjectPartOptions{DisableContentSha256: true})
 	}
 	if err != nil {
 		t.Fatal(err)

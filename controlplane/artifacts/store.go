@@ -180,7 +180,8 @@ func (e *MissingError) Error() string {
 	if e.Got < 0 {
 		return fmt.Sprintf("artifact %q is not in the object store (%s/%s)", e.Artifact.Name, e.Artifact.Bucket, e.Artifact.Key)
 	}
-	return fmt.Sprintf("artifact %q has %d bytes in the object store, want %d (%s/%s)", e.Artifact.Name, e.Got, e.Artifact.Size, e.Artifact.Bucket, e.Artifact.Key)
+	return fmt.Sprintf("artifact %q has %d bytes in the object store, want %d (%s/%s)",
+		e.Artifact.Name, e.Got, e.Artifact.Size, e.Artifact.Bucket, e.Artifact.Key)
 }
 
 // Verify returns a *MissingError if an artifact is not in the object store with its size and,
@@ -201,7 +202,8 @@ func (s *Store) Verify(ctx context.Context, list []api.Artifact) error {
 				return &MissingError{Artifact: a, Got: info.Size}
 			}
 			if sum := info.UserMetadata[metaSHA256]; sum != "" && sum != a.SHA256 {
-				return fmt.Errorf("artifacts: %s/%s has SHA-256 %s, want %s: %w", a.Bucket, a.Key, sum, a.SHA256, &MissingError{Artifact: a, Got: info.Size})
+				return fmt.Errorf("artifacts: %s/%s has SHA-256 %s, want %s: %w",
+					a.Bucket, a.Key, sum, a.SHA256, &MissingError{Artifact: a, Got: info.Size})
 			}
 			return nil
 		})

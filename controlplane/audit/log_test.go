@@ -60,7 +60,8 @@ func newCluster(t *testing.T) *cluster {
 	if c.store, err = state.New(); err != nil {
 		t.Fatal(err)
 	}
-	c.log = audit.New(audit.Config{Raft: c, Store: c.store, Objects: c, Clock: func() time.Time { return c.now }, Log: slog.New(slog.DiscardHandler)})
+	c.log = audit.New(audit.Config{Raft: c, Store: c.store, Objects: c,
+		Clock: func() time.Time { return c.now }, Log: slog.New(slog.DiscardHandler)})
 	return c
 }
 
@@ -115,7 +116,8 @@ func TestOldEntriesMoveToTheObjectStoreAndStayReadable(t *testing.T) {
 		t.Errorf("the log ends with entry %d, want 25007", last)
 	}
 	newest := c.all(t, audit.Query{Limit: 999, Actor: "Bert"})
-	if len(newest) != 12_503 || newest[0].Seq != 25_006 || newest[12_502].Seq != 2 || !slices.IsSortedFunc(newest, func(a, b api.AuditEntry) int { return int(b.Seq) - int(a.Seq) }) {
+	if len(newest) != 12_503 || newest[0].Seq != 25_006 || newest[12_502].Seq != 2 ||
+		!slices.IsSortedFunc(newest, func(a, b api.AuditEntry) int { return int(b.Seq) - int(a.Seq) }) {
 		t.Errorf("%d entries by bert, from %d", len(newest), newest[0].Seq)
 	}
 	day := time.Date(2026, 12, 1, 1, 0, 0, 0, time.UTC)
@@ -127,7 +129,8 @@ func TestOldEntriesMoveToTheObjectStoreAndStayReadable(t *testing.T) {
 			delete(c.files, key)
 		}
 	}
-	if _, _, err := c.log.Read(t.Context(), audit.Query{Oldest: true, Limit: 1500}); err == nil || !strings.Contains(err.Error(), "entries 1001 to 2000") {
+	if _, _, err := c.log.Read(t.Context(), audit.Query{Oldest: true, Limit: 1500}); err == nil ||
+		!strings.Contains(err.Error(), "entries 1001 to 2000") {
 		t.Errorf("a lost part: %v", err)
 	}
 }
@@ -136,7 +139,8 @@ func TestOldEntriesMoveToTheObjectStoreAndStayReadable(t *testing.T) {
 func TestManyRefusedRequestsNeedFewEntries(t *testing.T) {
 	c := newCluster(t)
 	for i := range 5000 {
-		c.log.RecordSoon(api.AuditEvent{At: c.now, RequestID: fmt.Sprint(i), Address: fmt.Sprintf("10.0.%d.1", i%500), Action: "list-jobs", Result: "wrong token"})
+		c.log.RecordSoon(api.AuditEvent{At: c.now, RequestID: fmt.Sprint(i),
+			Address: fmt.Sprintf("10.0.%d.1", i%500), Action: "list-jobs", Result: "wrong token"})
 	}
 	c.down = true
 	if err := c.log.Tidy(t.Context()); err == nil {

@@ -37,7 +37,8 @@ func TestTokensAuthenticateTheirOwner(t *testing.T) {
 	if err != nil || got.Name != "anna" || got.Role != api.RoleUser || got.Hash != nil {
 		t.Errorf("got %+v, %v", got, err)
 	}
-	for _, bad := range []string{"", other, secret + "x", secret[:len(secret)-1], strings.ToUpper(secret), "tm_" + token.ID + "_", "tm__", token.ID, strings.Repeat("x", 10000)} {
+	for _, bad := range []string{"", other, secret + "x", secret[:len(secret)-1],
+		strings.ToUpper(secret), "tm_" + token.ID + "_", "tm__", token.ID, strings.Repeat("x", 10000)} {
 		if _, err := auth.Authenticate(b, bad); !errors.Is(err, auth.ErrBadToken) {
 			t.Errorf("%.40q: %v", bad, err)
 		}
@@ -62,7 +63,8 @@ func TestRequestsWithoutTheRequiredRoleAreRefused(t *testing.T) {
 		})
 	}
 	h := auth.Guard{
-		Rules:  auth.Rules{"GET /public": auth.Public, "GET /read": api.RoleViewer, "GET /write": api.RoleUser, "GET /admin": api.RoleAdmin, "GET /node": api.RoleNode},
+		Rules: auth.Rules{"GET /public": auth.Public, "GET /read": api.RoleViewer,
+			"GET /write": api.RoleUser, "GET /admin": api.RoleAdmin, "GET /node": api.RoleNode},
 		Tokens: b,
 		Route:  func(r *http.Request) string { _, p := mux.Handler(r); return p },
 		Refuse: func(w http.ResponseWriter, _ *http.Request, p *api.Problem) { w.WriteHeader(p.Status) },
@@ -83,7 +85,8 @@ func TestRequestsWithoutTheRequiredRoleAreRefused(t *testing.T) {
 	}{
 		{"/public", "", 200}, {"/read", "", 401}, {"/admin", "", 401}, {"/forgotten", api.RoleAdmin, 403}, {"/nowhere", "", 404},
 		{"/read", api.RoleViewer, 200}, {"/write", api.RoleViewer, 403}, {"/admin", api.RoleUser, 403}, {"/write", api.RoleUser, 200},
-		{"/write", api.RoleAdmin, 200}, {"/admin", api.RoleAdmin, 200}, {"/node", api.RoleAdmin, 403}, {"/node", api.RoleNode, 200}, {"/read", api.RoleNode, 403},
+		{"/write", api.RoleAdmin, 200}, {"/admin", api.RoleAdmin, 200},
+		{"/node", api.RoleAdmin, 403}, {"/node", api.RoleNode, 200}, {"/read", api.RoleNode, 403},
 	}
 	for _, c := range cases {
 		code, caller := ask(c.path, tokens[c.role])

@@ -110,7 +110,8 @@ func TestARestartedServerHasAllAcknowledgedWrites(t *testing.T) {
 
 // writeUntilKilled writes datasets and prints the number of each acknowledged one.
 func writeUntilKilled(dir string) {
-	n, err := consensus.Open(consensus.Config{ID: "s1", Dir: dir, Bind: "127.0.0.1:0", Bootstrap: true, HeartbeatTimeout: 100 * time.Millisecond})
+	n, err := consensus.Open(consensus.Config{ID: "s1", Dir: dir,
+		Bind: "127.0.0.1:0", Bootstrap: true, HeartbeatTimeout: 100 * time.Millisecond})
 	if err != nil {
 		fmt.Println(err)
 		os.Exit(1)
@@ -459,7 +460,8 @@ func TestReadsSeeEarlierAcknowledgedWrites(t *testing.T) {
 func BenchmarkApply(b *testing.B) {
 	for _, clients := range []int{1, 64} {
 		b.Run(fmt.Sprintf("clients=%d", clients), func(b *testing.B) {
-			n, err := consensus.Open(consensus.Config{ID: "s1", Dir: b.TempDir(), Bind: "127.0.0.1:0", Bootstrap: true, HeartbeatTimeout: 100 * time.Millisecond})
+			n, err := consensus.Open(consensus.Config{ID: "s1", Dir: b.TempDir(),
+				Bind: "127.0.0.1:0", Bootstrap: true, HeartbeatTimeout: 100 * time.Millisecond})
 			if err != nil {
 				b.Fatal(err)
 			}

@@ -244,7 +244,8 @@ func TestRaftLogsToSlog(t *testing.T) {
 	log.Warn("heartbeat timeout reached, starting election")
 	log.Info("a detail")
 	log.Debug("a smaller one")
-	if got := b.String(); !strings.Contains(got, `level=WARN msg=problem component=raft peer=s2 term=3`) || strings.Contains(got, "detail") || strings.Contains(got, "smaller") || strings.Contains(got, "election") {
+	if got := b.String(); !strings.Contains(got, `level=WARN msg=problem component=raft peer=s2 term=3`) ||
+		strings.Contains(got, "detail") || strings.Contains(got, "smaller") || strings.Contains(got, "election") {
 		t.Error(got)
 	}
 	quiet := bridge(slog.New(slog.DiscardHandler))

@@ -35,7 +35,8 @@ func TestManyEntriesAreDeleted(t *testing.T) {
 		first, err1 := s.FirstIndex()
 		end, err2 := s.LastIndex()
 		if err1 != nil || err2 != nil || first != c.wantFirst || end != c.wantLast {
-			t.Errorf("after deleting %d to %d, the log has %d to %d, want %d to %d (%v, %v)", c.first, c.last, first, end, c.wantFirst, c.wantLast, err1, err2)
+			t.Errorf("after deleting %d to %d, the log has %d to %d, want %d to %d (%v, %v)",
+				c.first, c.last, first, end, c.wantFirst, c.wantLast, err1, err2)
 		}
 	}
 }

@@ -16,7 +16,8 @@ func TestAPipelineDoesNotBlockAfterARejection(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		n := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: s, MaxPool: 1, Timeout: time.Minute, Logger: hclog.NewNullLogger()})
+		n := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: s,
+			MaxPool: 1, Timeout: time.Minute, Logger: hclog.NewNullLogger()})
 		t.Cleanup(func() { _ = n.Close() })
 		return n
 	}

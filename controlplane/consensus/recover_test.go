@@ -37,7 +37,8 @@ func survivor(t *testing.T) (dir, hash string, last uint64) {
 	var peers []*consensus.Node
 	for _, id := range []string{"s2", "s3"} {
 		n := server(t, id, t.TempDir(), config)
-		if err := kept.AddVoter(context.Background(), state.Server{ID: id, RaftAddress: n.RaftAddress(), HTTPAddress: "http://" + id}); err != nil {
+		if err := kept.AddVoter(context.Background(),
+			state.Server{ID: id, RaftAddress: n.RaftAddress(), HTTPAddress: "http://" + id}); err != nil {
 			t.Fatal(err)
 		}
 		peers = append(peers, n)
@@ -93,7 +94,8 @@ func TestAServerRecoversFromALostQuorum(t *testing.T) {
 			t.Errorf("the next entry has index %d, which the lost servers may have used after %d", next, last)
 		}
 		joined := server(t, "s4", t.TempDir())
-		if err := n.AddVoter(context.Background(), state.Server{ID: "s4", RaftAddress: joined.RaftAddress(), HTTPAddress: "http://s4"}); err != nil {
+		if err := n.AddVoter(context.Background(),
+			state.Server{ID: "s4", RaftAddress: joined.RaftAddress(), HTTPAddress: "http://s4"}); err != nil {
 			t.Fatal(err)
 		}
 		at := apply(t, n, dataset(1001)).Index
@@ -148,7 +150,8 @@ func TestARecoverySurvivesACrash(t *testing.T) {
 func TestOnlyAMemberCanRecover(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		if _, err := consensus.OpenOffline(t.TempDir(), "s1", slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), "no log") {
+		if _, err := consensus.OpenOffline(t.TempDir(), "s1", slog.New(slog.DiscardHandler)); err == nil ||
+			!strings.Contains(err.Error(), "no log") {
 			t.Errorf("an empty directory: %v", err)
 		}
 		dir, _, _ := survivor(t)

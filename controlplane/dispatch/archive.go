@@ -17,7 +17,8 @@ type Archiver interface {
 	// next part, or nil if there are none. The log should have all state changes up to
 	// transitions and all lines of each attempt up to lines (by fence). If some are missing,
 	// Archive describes them and archives only if anyway is set.
-	Archive(ctx context.Context, jobID string, recorded []api.EventArchive, transitions uint64, lines map[uint64]uint64, anyway bool) (part *api.EventArchive, missing string, err error)
+	Archive(ctx context.Context, jobID string, recorded []api.EventArchive, transitions uint64,
+		lines map[uint64]uint64, anyway bool) (part *api.EventArchive, missing string, err error)
 	// Finish allows the log to delete the archived events after a while.
 	Finish(ctx context.Context, jobID string) error
 }

@@ -23,7 +23,8 @@ type archiver struct {
 	finished int
 }
 
-func (a *archiver) Archive(_ context.Context, job string, recorded []api.EventArchive, transitions uint64, lines map[uint64]uint64, anyway bool) (*api.EventArchive, string, error) {
+func (a *archiver) Archive(_ context.Context, job string, recorded []api.EventArchive,
+	transitions uint64, lines map[uint64]uint64, anyway bool) (*api.EventArchive, string, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.failures > 0 {

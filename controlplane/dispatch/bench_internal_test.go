@@ -25,9 +25,12 @@ func BenchmarkView(b *testing.B) {
 		}
 	}
 	for i := range 10000 {
-		do(state.UpsertNode{At: time.Now(), Node: api.Node{ID: fmt.Sprintf("n%d", i), Name: "x", Digest: "d", Capability: api.Capability{CPU: api.CPU{Cores: 12}, MemoryBytes: 64 << 30, Engines: []api.Engine{{Name: "native", Available: true, Devices: []string{"cpu"}}}, Launchers: []string{"local"}}}})
+		do(state.UpsertNode{At: time.Now(), Node: api.Node{ID: fmt.Sprintf("n%d", i), Name: "x", Digest: "d",
+			Capability: api.Capability{CPU: api.CPU{Cores: 12}, MemoryBytes: 64 << 30,
+				Engines: []api.Engine{{Name: "native", Available: true, Devices: []string{"cpu"}}}, Launchers: []string{"local"}}}})
 	}
-	do(state.CreateJob{Spec: api.JobSpec{ID: "j"}, Pipeline: api.Pipeline{Stages: []api.StageSpec{{Name: "a", MaxAttempts: 3, Requires: api.Requirements{CPUCores: 1}}}}, At: time.Now()})
+	do(state.CreateJob{Spec: api.JobSpec{ID: "j"},
+		Pipeline: api.Pipeline{Stages: []api.StageSpec{{Name: "a", MaxAttempts: 3, Requires: api.Requirements{CPUCores: 1}}}}, At: time.Now()})
 	t := newTerm(Config{Store: s}.withDefaults())
 	for i := range 10000 {
 		t.heartbeat(fmt.Sprintf("n%d", i), api.Heartbeat{Digest: "d"})

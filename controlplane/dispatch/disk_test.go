@@ -31,13 +31,15 @@ func TestAStageThatFilledADiskWaitsForMoreSpace(t *testing.T) {
 		s := r.wantStage("j", "a", api.StageRunning)
 		free = 90 << 20
 		heartbeats(1)
-		full := &api.StageError{Class: "resources", Code: api.CodeDiskFull, Message: "no space left on device", DiskBytes: 80 << 20, Retryable: true}
+		full := &api.StageError{Class: "resources", Code: api.CodeDiskFull,
+			Message: "no space left on device", DiskBytes: 80 << 20, Retryable: true}
 		if err := r.d.Report(context.Background(), s.Fence, api.AttemptReport{State: api.AttemptFailed, Error: full}); err != nil {
 			t.Fatal(err)
 		}
 		heartbeats(12)
 		s = r.wantStage("j", "a", api.StageReady)
-		if why := r.d.WaitReason("j", "a"); s.Tries != 0 || s.Attempt != 1 || !strings.Contains(why, "100 MiB of free disk space; closest: n1 (90 MiB free)") {
+		if why := r.d.WaitReason("j", "a"); s.Tries != 0 || s.Attempt != 1 ||
+			!strings.Contains(why, "100 MiB of free disk space; closest: n1 (90 MiB free)") {
 			t.Errorf("after %d tries and %d attempts it waits because %s", s.Tries, s.Attempt, why)
 		}
 		free = 200 << 20

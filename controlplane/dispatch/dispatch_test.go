@@ -449,7 +449,8 @@ func TestEachStateChangeIsLoggedExactlyOnceAcrossLeaders(t *testing.T) {
 		r.report(r.running("j", "b"), fine())
 		r.waitForLoops()
 		story := r.log.story(t, "j")
-		for _, line := range []string{"stage a has succeeded", "stage b failed: it broke", "job failed: stage b failed: it broke", "job is running: resumed", "job has succeeded"} {
+		for _, line := range []string{"stage a has succeeded", "stage b failed: it broke",
+			"job failed: stage b failed: it broke", "job is running: resumed", "job has succeeded"} {
 			if strings.Count(story, "\n"+line+"\n") != 1 {
 				t.Errorf("want %q exactly once in\n%s", line, story)
 			}

@@ -322,7 +322,8 @@ func TestAMeshOfOneContinuesAfterEverythingWasKilled(t *testing.T) {
 // BenchmarkSubmitToPlaced measures the minimum time between submitting a job and its placement
 // on a node, with one voter and fsync.
 func BenchmarkSubmitToPlaced(b *testing.B) {
-	n, err := consensus.Open(consensus.Config{ID: "s1", Dir: b.TempDir(), Bind: "127.0.0.1:0", Bootstrap: true, HeartbeatTimeout: 100 * time.Millisecond})
+	n, err := consensus.Open(consensus.Config{ID: "s1", Dir: b.TempDir(),
+		Bind: "127.0.0.1:0", Bootstrap: true, HeartbeatTimeout: 100 * time.Millisecond})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -347,7 +348,8 @@ func BenchmarkSubmitToPlaced(b *testing.B) {
 		}
 		changed := n.Store().WatchNode("n1")
 		start := time.Now()
-		c := state.CreateJob{Spec: api.JobSpec{ID: fmt.Sprintf("j%06d", i)}, Pipeline: api.Pipeline{Stages: []api.StageSpec{stage("a", "custom")}}, At: start.UTC()}
+		c := state.CreateJob{Spec: api.JobSpec{ID: fmt.Sprintf("j%06d", i)},
+			Pipeline: api.Pipeline{Stages: []api.StageSpec{stage("a", "custom")}}, At: start.UTC()}
 		if _, err := n.Apply(ctx, c); err != nil {
 			b.Fatal(err)
 		}

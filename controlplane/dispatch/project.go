@@ -115,7 +115,8 @@ func (t *term) project(ctx context.Context, b state.Backlog, wants uint64) (uint
 			return wants, err
 		}
 		if now <= wants {
-			return wants, fmt.Errorf("dispatch: the event log still needs transition %d after getting %d to %d", now, first, first+uint64(len(events))-1)
+			return wants, fmt.Errorf("dispatch: the event log still needs transition %d after getting %d to %d",
+				now, first, first+uint64(len(events))-1)
 		}
 		wants = now
 	}

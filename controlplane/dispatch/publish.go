@@ -81,7 +81,8 @@ func (t *term) publish(ctx context.Context, stages []api.Stage) (done, failed []
 			defer mu.Unlock()
 			if err != nil {
 				failed = append(failed, refOf(s))
-				t.config.Log.Warn("cannot publish artifacts under their well-known names; retrying", "job", s.JobID, "stage", s.Name, "fence", s.Fence, "error", err)
+				t.config.Log.Warn("cannot publish artifacts under their well-known names; retrying",
+					"job", s.JobID, "stage", s.Name, "fence", s.Fence, "error", err)
 			} else {
 				done = append(done, refOf(s))
 			}

@@ -140,7 +140,8 @@ func (r *rig) elect() {
 		r.stop()
 	}
 	skew := r.skew
-	config := dispatch.Config{Clock: func() time.Time { return time.Now().Add(skew) }, Raft: r, Store: r.store, Events: r.log, Publisher: r.publisher, Archiver: r.archiver, Observer: r.observer,
+	config := dispatch.Config{Clock: func() time.Time { return time.Now().Add(skew) }, Raft: r,
+		Store: r.store, Events: r.log, Publisher: r.publisher, Archiver: r.archiver, Observer: r.observer,
 		Hold: r.held, Rand: func() float64 { return 0.5 }}
 	if r.remover != nil {
 		config.Remover = r.remover
@@ -260,7 +261,8 @@ func (r *rig) running(job, name string) uint64 {
 }
 
 func broken(class string, retryable bool) api.AttemptReport {
-	return api.AttemptReport{State: api.AttemptFailed, Error: &api.StageError{Class: class, Code: "X", Message: "it broke", Retryable: retryable}}
+	return api.AttemptReport{State: api.AttemptFailed,
+		Error: &api.StageError{Class: class, Code: "X", Message: "it broke", Retryable: retryable}}
 }
 
 func fine() api.AttemptReport {

@@ -227,7 +227,8 @@ func TestTheDiskLogContinuesAfterAnArchive(t *testing.T) {
 func TestSweepRemovesWhatIsArchivedAndIdle(t *testing.T) {
 	base := map[string]events.Base{}
 	now := time.Now()
-	d := openIn(t, events.DiskConfig{Dir: t.TempDir(), Base: func(job string) events.Base { return base[job] }, Now: func() time.Time { return now }})
+	d := openIn(t, events.DiskConfig{Dir: t.TempDir(),
+		Base: func(job string) events.Base { return base[job] }, Now: func() time.Time { return now }})
 	defer d.Close()
 	ctx := context.Background()
 	for _, job := range []string{"archived", "partly", "running"} {

@@ -46,7 +46,8 @@ func (l *jobLog) rebase(base Base) error {
 		l.checked = max(l.checked, base.Last)
 		return nil
 	}
-	l.config.Log.Warn("event log differs from the archived one; restarting it after the archive", "job", l.job, "had", l.written, "archived", base.Last)
+	l.config.Log.Warn("event log differs from the archived one; restarting it after the archive",
+		"job", l.job, "had", l.written, "archived", base.Last)
 	// Remove the newest first, so that what a crash leaves still does not match the archive.
 	for len(l.segments) > 0 {
 		last := l.segments[len(l.segments)-1]

@@ -47,7 +47,8 @@ func expiredAt(view state.View, now time.Time) ([]expired, error) {
 		case tooOld(*j.FinishedAt):
 			out = append(out, expired{kind: api.DeletionJob, id: j.ID, reason: fmt.Sprintf("it ended %d days ago", now.Sub(*j.FinishedAt)/day)})
 		case limit.Jobs > 0 && i >= limit.Jobs:
-			out = append(out, expired{kind: api.DeletionJob, id: j.ID, reason: fmt.Sprintf("newer jobs have ended, and the limit is %d", limit.Jobs)})
+			out = append(out,
+				expired{kind: api.DeletionJob, id: j.ID, reason: fmt.Sprintf("newer jobs have ended, and the limit is %d", limit.Jobs)})
 		default:
 			continue
 		}

@@ -65,7 +65,8 @@ func Attention(s api.Status) []api.Attention {
 
 func (l *list) servers(s api.Status) {
 	if s.Leader == "" {
-		l.add(pageNoLeader, "start the servers that are down; if they are gone for good, see `tunemesh cluster recover --help`", "the cluster has no leader: running stages continue, but nothing new starts")
+		l.add(pageNoLeader, "start the servers that are down; if they are gone for good, see `tunemesh cluster recover --help`",
+			"the cluster has no leader: running stages continue, but nothing new starts")
 	}
 	voters, versions := 0, map[string][]string{}
 	for _, server := range s.Servers {
@@ -76,7 +77,8 @@ func (l *list) servers(s api.Status) {
 			continue // an autoscaler stops and starts them; the leader forgets those that are gone
 		}
 		if server.Error != "" {
-			l.add(pageServerDown, "start it again; if it is gone for good: tunemesh cluster remove "+server.Name, "server %s does not respond: %s", server.Name, server.Error)
+			l.add(pageServerDown, "start it again; if it is gone for good: tunemesh cluster remove "+server.Name, "server %s does not respond: %s",
+				server.Name, server.Error)
 			continue
 		}
 		versions[server.Version] = append(versions[server.Version], server.Name)
@@ -84,7 +86,8 @@ func (l *list) servers(s api.Status) {
 			l.add(pageServerBehind, "check its disk and its network", "server %s is %d log entries behind", server.Name, server.Lag)
 		}
 		if end := server.CertificateEnds; end != nil && end.Sub(s.At) < certificateLeft {
-			l.add(pageCertificate, "look for \"cannot renew\" in its log, then restart it", "the certificate of server %s ends on %s and has not been renewed", server.Name, end.Format(time.DateOnly))
+			l.add(pageCertificate, "look for \"cannot renew\" in its log, then restart it",
+				"the certificate of server %s ends on %s and has not been renewed", server.Name, end.Format(time.DateOnly))
 		}
 	}
 	if len(versions) > 1 {
@@ -96,7 +99,8 @@ func (l *list) servers(s api.Status) {
 		l.add(pageServers, "upgrade the older ones", "the servers run different versions: %s", strings.Join(parts, ", "))
 	}
 	if voters == 2 {
-		l.add(pageAddServer, "add a third: tunemesh token create --role server --uses 1", "the cluster has two servers: it stops when either of them fails")
+		l.add(pageAddServer, "add a third: tunemesh token create --role server --uses 1",
+			"the cluster has two servers: it stops when either of them fails")
 	}
 }
 
@@ -126,7 +130,8 @@ func (l *list) stores(s api.Status) {
 	if s.Stores.S3.Endpoint != "" {
 		objects += " at " + s.Stores.S3.Endpoint
 	}
-	report(pageObjectStore, "start it, or check its keys and the network; jobs continue by themselves", objects, func(r api.ServerStatus) string { return r.ObjectStore })
+	report(pageObjectStore, "start it, or check its keys and the network; jobs continue by themselves",
+		objects, func(r api.ServerStatus) string { return r.ObjectStore })
 	report(pageRedis, "start it, or check the network", "Redis", func(r api.ServerStatus) string { return r.Redis })
 }
 
@@ -146,11 +151,13 @@ func (l *list) backups(s api.Status) {
 	}
 	for _, server := range s.Servers {
 		if server.BackupFolder != "" && !(server.Leader && b.Failure != "") {
-			l.add(pageHowToBackUp, "mount it there, because any server can become the leader", "server %s cannot write to the folder of the backups, %s: %s", server.Name, b.Schedule.Folder, server.BackupFolder)
+			l.add(pageHowToBackUp, "mount it there, because any server can become the leader",
+				"server %s cannot write to the folder of the backups, %s: %s", server.Name, b.Schedule.Folder, server.BackupFolder)
 		}
 	}
 	if every > 0 && s.Stores.Embedded != "" && b.Schedule.Folder == "" {
-		l.add(pageHowToBackUp, "add a folder on another machine: tunemesh backup schedule --folder /mnt/...", "the backups are on the same disk as what they protect, because the object store is embedded in the server")
+		l.add(pageHowToBackUp, "add a folder on another machine: tunemesh backup schedule --folder /mnt/...",
+			"the backups are on the same disk as what they protect, because the object store is embedded in the server")
 	}
 }
 
@@ -166,12 +173,14 @@ func onOneMachine(s api.Status) bool {
 func (l *list) disks(s api.Status) {
 	for _, server := range s.Servers {
 		if d := server.Disk; d != nil && almostFull(d.FreeBytes, d.TotalBytes) {
-			l.add(pageServerDisk, "free space in "+d.Path+", or delete old jobs: tunemesh gc --dry-run", "the disk of server %s is almost full: %s free", server.Name, human.Bytes(d.FreeBytes))
+			l.add(pageServerDisk, "free space in "+d.Path+", or delete old jobs: tunemesh gc --dry-run",
+				"the disk of server %s is almost full: %s free", server.Name, human.Bytes(d.FreeBytes))
 		}
 	}
 	for _, n := range s.Nodes {
 		if n.Status == api.NodeAlive && n.DiskFreeBytes > 0 && n.DiskFreeBytes < 5*gib {
-			l.add(pageNodeDisk, "delete files on it that nobody needs", "the disk of node %s is almost full: %s free", n.Name, human.Bytes(n.DiskFreeBytes))
+			l.add(pageNodeDisk, "delete files on it that nobody needs", "the disk of node %s is almost full: %s free",
+				n.Name, human.Bytes(n.DiskFreeBytes))
 		}
 	}
 }
@@ -189,20 +198,23 @@ func (l *list) nodes(s api.Status) {
 		case n.Approval != "":
 		case n.Status != api.NodeDisconnected:
 			if n.IdleGPU != "" {
-				l.add(pageGPU, "on that node, run: tunemesh engine install peft", "the %s of node %s is idle: nothing installed there can train on it", n.IdleGPU, n.Name)
+				l.add(pageGPU, "on that node, run: tunemesh engine install peft",
+					"the %s of node %s is idle: nothing installed there can train on it", n.IdleGPU, n.Name)
 			}
 		default:
 			since := ""
 			if n.LastSeen != nil {
 				since = " since " + n.LastSeen.Format(time.DateTime)
 			}
-			l.add(pageNodeSilent, "start its agent; if it is gone for good: tunemesh node remove --force "+n.Name, "node %s has been silent%s", n.Name, since)
+			l.add(pageNodeSilent, "start its agent; if it is gone for good: tunemesh node remove --force "+n.Name, "node %s has been silent%s",
+				n.Name, since)
 		}
 	}
 }
 
 func (l *list) queue(s api.Status) {
 	if q := s.Queue; q.OldestSince != nil && s.At.Sub(*q.OldestSince) > longWait {
-		l.add(pageWaiting, "see why: tunemesh job show "+q.OldestJob, "a stage of job %s has waited for a node since %s", q.OldestJob, q.OldestSince.Format(time.DateTime))
+		l.add(pageWaiting, "see why: tunemesh job show "+q.OldestJob, "a stage of job %s has waited for a node since %s",
+			q.OldestJob, q.OldestSince.Format(time.DateTime))
 	}
 }

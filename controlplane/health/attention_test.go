@@ -24,7 +24,8 @@ func healthy() api.Status {
 		},
 	}
 	for _, name := range []string{"s1", "s2", "s3"} {
-		s.Servers = append(s.Servers, api.ServerStatus{Name: name, URL: "https://" + name + ":7700", Version: "1", Voter: true, CertificateEnds: ago(-60 * 24 * time.Hour), Disk: &api.Disk{Path: "/var", FreeBytes: 50 << 30, TotalBytes: 100 << 30}})
+		s.Servers = append(s.Servers, api.ServerStatus{Name: name, URL: "https://" + name + ":7700", Version: "1", Voter: true,
+			CertificateEnds: ago(-60 * 24 * time.Hour), Disk: &api.Disk{Path: "/var", FreeBytes: 50 << 30, TotalBytes: 100 << 30}})
 	}
 	return s
 }
@@ -82,7 +83,8 @@ func hasSection(t *testing.T, link string) bool {
 		t.Fatal(err)
 	}
 	for line := range strings.Lines(string(data)) {
-		if title := strings.TrimLeft(line, "#"); title != line && strings.ReplaceAll(strings.ToLower(strings.TrimSpace(title)), " ", "-") == anchor {
+		if title := strings.TrimLeft(line, "#"); title != line &&
+			strings.ReplaceAll(strings.ToLower(strings.TrimSpace(title)), " ", "-") == anchor {
 			return true
 		}
 	}

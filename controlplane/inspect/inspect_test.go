@@ -40,7 +40,9 @@ func setUp(t *testing.T, o *objects) (*inspect.Files, state.View) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pool := reader.Unprotected(func(context.Context, reader.PreviewRequest) (*contract.Preview, error) { return &contract.Preview{}, nil })
+	pool := reader.Unprotected(func(context.Context, reader.PreviewRequest) (*contract.Preview, error) {
+		return &contract.Preview{}, nil
+	})
 	return &inspect.Files{Objects: o, Reader: pool, Closing: t.Context()}, store.At()
 }
 

@@ -80,15 +80,23 @@ func New(r prometheus.Registerer, c Config) (*Metrics, error) {
 		c.Clock = time.Now
 	}
 	m := &Metrics{
-		planning:   prometheus.NewHistogram(prometheus.HistogramOpts{Name: "scheduler_plan_duration_seconds", Help: "Time to plan one round of placements.", Buckets: latencyBuckets}),
-		placements: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "scheduler_placements_total", Help: "Attempts placed, by the kind of their stage."}, []string{"queue"}),
-		refused:    prometheus.NewCounter(prometheus.CounterOpts{Name: "scheduler_placements_refused_total", Help: "Placements that the state refused because something had changed after planning."}),
-		expired:    prometheus.NewCounter(prometheus.CounterOpts{Name: "lease_expiries_total", Help: "Expired leases of nodes."}),
-		lost:       prometheus.NewCounterVec(prometheus.CounterOpts{Name: "attempts_lost_total", Help: "Attempts that were lost with their node, by the kind of their stage."}, []string{"queue"}),
-		ended:      prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "stage_duration_seconds", Help: "Duration of attempts, by the kind of their stage and their final state.", Buckets: stageBuckets}, []string{"queue", "outcome"}),
-		unsaved:    prometheus.NewCounter(prometheus.CounterOpts{Name: "tunemesh_backup_failures_total", Help: "Failed backups of the control plane's state."}),
-		stores:     newStores(c),
-		quantiles:  prometheus.NewSummaryVec(prometheus.SummaryOpts{Name: "rq_job_duration_seconds", Help: "Alias of stage_duration_seconds for dashboards that know this name: quantiles over the last hour.", Objectives: map[float64]float64{.5: .05, .95: .005, .99: .001}, MaxAge: time.Hour}, []string{"queue"}),
+		planning: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "scheduler_plan_duration_seconds",
+			Help: "Time to plan one round of placements.", Buckets: latencyBuckets}),
+		placements: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "scheduler_placements_total",
+			Help: "Attempts placed, by the kind of their stage."}, []string{"queue"}),
+		refused: prometheus.NewCounter(prometheus.CounterOpts{Name: "scheduler_placements_refused_total",
+			Help: "Placements that the state refused because something had changed after planning."}),
+		expired: prometheus.NewCounter(prometheus.CounterOpts{Name: "lease_expiries_total", Help: "Expired leases of nodes."}),
+		lost: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "attempts_lost_total",
+			Help: "Attempts that were lost with their node, by the kind of their stage."}, []string{"queue"}),
+		ended: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "stage_duration_seconds",
+			Help: "Duration of attempts, by the kind of their stage and their final state.", Buckets: stageBuckets}, []string{"queue", "outcome"}),
+		unsaved: prometheus.NewCounter(prometheus.CounterOpts{Name: "tunemesh_backup_failures_total",
+			Help: "Failed backups of the control plane's state."}),
+		stores: newStores(c),
+		quantiles: prometheus.NewSummaryVec(prometheus.SummaryOpts{Name: "rq_job_duration_seconds",
+			Help:       "Alias of stage_duration_seconds for dashboards that know this name: quantiles over the last hour.",
+			Objectives: map[float64]float64{.5: .05, .95: .005, .99: .001}, MaxAge: time.Hour}, []string{"queue"}),
 	}
 	for _, collector := range []prometheus.Collector{m.planning, m.placements, m.refused, m.expired, m.lost, m.ended, m.quantiles, m.unsaved,
 		scraped{m.stores}} {

@@ -50,14 +50,16 @@ func newMesh(t *testing.T) *mesh {
 	}
 	m := &mesh{t: t, store: store, raft: metrics.Raft{Leader: true, HasLeader: true, Term: 3, LastIndex: 9, Commit: 8, Applied: 7, Voters: 3}}
 	m.apply(state.UpsertNode{Node: api.Node{ID: "n1", Name: "one", Protocol: 1, Digest: "d",
-		Capability: api.Capability{CPU: api.CPU{Cores: 8}, MemoryBytes: 1 << 40, Engines: []api.Engine{{Name: "native", Available: true}}}}, At: t0})
+		Capability: api.Capability{CPU: api.CPU{Cores: 8}, MemoryBytes: 1 << 40, Engines: []api.Engine{{Name: "native", Available: true}}}},
+		At: t0})
 	m.apply(state.CreateDataset{Dataset: api.Dataset{ID: "ds_1", Name: "d", CreatedAt: t0}})
 	for _, id := range []string{"job_01J00000000000000000000000", "job_01J00000000000000000000001"} {
 		p := api.Pipeline{Stages: []api.StageSpec{{Name: "train", Command: []string{"true"}}}}
 		p = p.Normalize()
 		m.apply(state.CreateJob{Spec: api.JobSpec{ID: id, DatasetID: "ds_1"}, Pipeline: p, At: t0})
 	}
-	m.apply(state.PlaceAttempts{Placements: []state.Placement{{JobID: "job_01J00000000000000000000000", Stage: "train", NodeID: "n1", At: t0}}})
+	m.apply(state.PlaceAttempts{
+		Placements: []state.Placement{{JobID: "job_01J00000000000000000000000", Stage: "train", NodeID: "n1", At: t0}}})
 	return m
 }
 
@@ -95,7 +97,8 @@ nodes{status="alive"} 1
 nodes{status="disconnected"} 0
 nodes{status="unseen"} 0
 `, "nodes", "attempts_unknown")
-	for name, value := range map[string]float64{"queue_depth": 1, "rq_queue_depth": 1, "queue_oldest_wait_seconds": 90, "attempts_running": 1} {
+	for name, value := range map[string]float64{"queue_depth": 1,
+		"rq_queue_depth": 1, "queue_oldest_wait_seconds": 90, "attempts_running": 1} {
 		if got := labeled(t, r, name, "queue", api.KindCustom); got != value {
 			t.Errorf("%s{queue=custom} is %v, want %v", name, got, value)
 		}
@@ -109,10 +112,12 @@ nodes{status="unseen"} 0
 func TestBackoffDoesNotCountAsWaiting(t *testing.T) {
 	m := newMesh(t)
 	m.apply(state.ReportAttempts{Reports: []state.Report{{Fence: m.store.AttemptsOnNode("n1")[0].Fence, At: t0,
-		RetryAt: t0.Add(time.Hour), Report: api.AttemptReport{State: api.AttemptFailed, Error: &api.StageError{Class: "transient", Code: "X", Retryable: true}}}}})
+		RetryAt: t0.Add(time.Hour),
+		Report:  api.AttemptReport{State: api.AttemptFailed, Error: &api.StageError{Class: "transient", Code: "X", Retryable: true}}}}})
 	m.apply(state.CancelJob{JobID: "job_01J00000000000000000000001", At: t0})
 	r, _ := m.register(metrics.Config{})
-	if depth, wait := labeled(t, r, "queue_depth", "queue", "custom"), labeled(t, r, "queue_oldest_wait_seconds", "queue", "custom"); depth != 1 || wait != 0 {
+	if depth, wait := labeled(t, r, "queue_depth", "queue", "custom"),
+		labeled(t, r, "queue_oldest_wait_seconds", "queue", "custom"); depth != 1 || wait != 0 {
 		t.Errorf("depth %v, oldest wait %v; want 1 and 0", depth, wait)
 	}
 }
@@ -126,12 +131,14 @@ func TestAFollowerReportsOnlyItsOwnMetrics(t *testing.T) {
 			t.Errorf("a follower tells %d series of %s (%v)", n, name, err)
 		}
 	}
-	for name, value := range map[string]float64{"raft_leader": 0, "raft_has_leader": 1, "raft_term": 3, "raft_commit_index": 8, "raft_applied_index": 7, "raft_last_contact_seconds": 1, "raft_voters": 3} {
+	for name, value := range map[string]float64{"raft_leader": 0, "raft_has_leader": 1, "raft_term": 3,
+		"raft_commit_index": 8, "raft_applied_index": 7, "raft_last_contact_seconds": 1, "raft_voters": 3} {
 		if got := labeled(t, r, name, "", ""); got != value {
 			t.Errorf("%s is %v, want %v", name, got, value)
 		}
 	}
-	if servers, agents := labeled(t, r, "gossip_members", "role", "server"), labeled(t, r, "gossip_members", "role", "agent"); servers != 3 || agents != 2 {
+	if servers, agents := labeled(t, r, "gossip_members", "role", "server"),
+		labeled(t, r, "gossip_members", "role", "agent"); servers != 3 || agents != 2 {
 		t.Errorf("gossip_members of %v servers and %v agents, want 3 and 2", servers, agents)
 	}
 }
@@ -197,7 +204,8 @@ func TestOnlyNodesThatShouldWorkCountAsSilent(t *testing.T) {
 	m := newMesh(t)
 	status := api.NodeDisconnected
 	r := prometheus.NewPedanticRegistry()
-	got, err := metrics.New(r, metrics.Config{Store: m.store, Raft: func() metrics.Raft { return m.raft }, FillNode: func(n *api.Node) { n.Status = status }})
+	got, err := metrics.New(r,
+		metrics.Config{Store: m.store, Raft: func() metrics.Raft { return m.raft }, FillNode: func(n *api.Node) { n.Status = status }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -220,7 +228,8 @@ func TestDispatchIsObserved(t *testing.T) {
 	got.LeaseExpired()
 	got.Lost("training")
 	got.Ended("training", api.AttemptSucceeded, 40*time.Second)
-	for name, label := range map[string]string{"scheduler_placements_total": "queue", "scheduler_placements_refused_total": "", "lease_expiries_total": "", "attempts_lost_total": "queue"} {
+	for name, label := range map[string]string{"scheduler_placements_total": "queue",
+		"scheduler_placements_refused_total": "", "lease_expiries_total": "", "attempts_lost_total": "queue"} {
 		if v := labeled(t, r, name, label, "training"); v != 1 {
 			t.Errorf("%s is %v, want 1", name, v)
 		}

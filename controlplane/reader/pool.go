@@ -96,7 +96,8 @@ func (p *Pool) Preview(ctx context.Context, who Asker, data File, model Model, o
 	if model.Name != "" {
 		files += " with the tokenizer and chat template of model " + model.Name
 	}
-	r := request{Kind: kindPreview, Limits: p.config.previewLimits(data.Size, modelBytes), Name: data.Name, Model: model.Name != "", Options: o}
+	r := request{Kind: kindPreview, Limits: p.config.previewLimits(data.Size, modelBytes),
+		Name: data.Name, Model: model.Name != "", Options: o}
 	out, err := p.read(ctx, p.large, who, files, r, func(dir string) error {
 		ctx, cancel := context.WithTimeout(ctx, maxWall)
 		defer cancel()
@@ -130,7 +131,8 @@ func (p *Pool) Shape(ctx context.Context, who Asker, model string, config []byte
 
 // Adapter reads the adapter_config.json of a job.
 func (p *Pool) Adapter(ctx context.Context, who Asker, job string, config []byte) (plan.Adapter, error) {
-	out, err := p.read(ctx, p.small, who, "adapter_config.json of job "+job, request{Kind: kindAdapter, Limits: smallLimits, Data: config}, nil)
+	out, err := p.read(ctx, p.small, who, "adapter_config.json of job "+job,
+		request{Kind: kindAdapter, Limits: smallLimits, Data: config}, nil)
 	return out.Adapter, err
 }
 

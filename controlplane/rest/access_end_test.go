@@ -49,7 +49,8 @@ func TestWhatATokenOpensEndsWithIt(t *testing.T) {
 	if resp := opened.do(t, "PATCH", "/api/v1/profile", `{"name":"Anna"}`, nil); resp.StatusCode != http.StatusOK {
 		t.Errorf("Anna changes her name: %s", resp.Status)
 	}
-	if opened.do(t, "POST", "/api/v1/tokens", `{"role":"user"}`, &own); own.Token == "" || !own.Info.ExpiresAt.IsZero() || own.Info.Parent != "" {
+	if opened.do(t, "POST", "/api/v1/tokens", `{"role":"user"}`, &own); own.Token == "" ||
+		!own.Info.ExpiresAt.IsZero() || own.Info.Parent != "" {
 		t.Errorf("Anna's own token: %+v", own.Info)
 	}
 }

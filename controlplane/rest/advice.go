@@ -91,7 +91,10 @@ func (s *Server) streamAnswer(w http.ResponseWriter, r *http.Request) error {
 
 func (s *Server) describeStreamAnswer(o *huma.Operation) {
 	o.Description = "Ends with a message that has done. Each message is one api.AnswerPiece."
-	o.Parameters = []*huma.Param{{Name: "id", In: "path", Required: true, Schema: &huma.Schema{Type: "string"}, Description: "the answer_id of an advice"}}
+	o.Parameters = []*huma.Param{{Name: "id", In: "path", Required: true,
+		Schema: &huma.Schema{Type: "string"}, Description: "the answer_id of an advice"}}
 	schema := s.api.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[api.AnswerPiece](), true, "AnswerPiece")
-	o.Responses = map[string]*huma.Response{"200": {Description: "Sentences", Content: map[string]*huma.MediaType{"text/event-stream": {Schema: &huma.Schema{Type: "string"}}, "application/x-ndjson": {Schema: schema}}}}
+	o.Responses = map[string]*huma.Response{"200": {Description: "Sentences",
+		Content: map[string]*huma.MediaType{"text/event-stream": {Schema: &huma.Schema{Type: "string"}},
+			"application/x-ndjson": {Schema: schema}}}}
 }

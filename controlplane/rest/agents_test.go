@@ -28,11 +28,13 @@ func capability() api.Capability {
 // join registers a node and sends its first heartbeat.
 func join(t *testing.T, agent *client.Client) {
 	t.Helper()
-	reply, err := agent.Register(t.Context(), nodeName, api.Registration{Name: "test", PublicKey: []byte("key"), Capability: capability(), Digest: "d1", Version: "test", Protocol: api.ProtocolVersion})
+	reply, err := agent.Register(t.Context(), nodeName, api.Registration{Name: "test", PublicKey: []byte("key"),
+		Capability: capability(), Digest: "d1", Version: "test", Protocol: api.ProtocolVersion})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if reply.Node.ID != nodeName || reply.HeartbeatInterval <= 0 || reply.LeaseTTL <= reply.HeartbeatInterval || reply.Protocol != api.ProtocolVersion {
+	if reply.Node.ID != nodeName || reply.HeartbeatInterval <= 0 ||
+		reply.LeaseTTL <= reply.HeartbeatInterval || reply.Protocol != api.ProtocolVersion {
 		t.Errorf("registration returns %+v", reply)
 	}
 	beat(t, agent)
@@ -110,7 +112,8 @@ func TestAnAgentRunsAJob(t *testing.T) {
 	user, agent := m.client(api.RoleUser), m.client(api.RoleNode)
 	d := upload(t, user, "t.csv", "text,label\na,b\n")
 	join(t, agent)
-	job, err := user.SubmitJob(t.Context(), api.JobSpec{DatasetID: d.ID, Config: json.RawMessage(`{"mine":1,"other":true}`), Pipeline: twoStages()})
+	job, err := user.SubmitJob(t.Context(),
+		api.JobSpec{DatasetID: d.ID, Config: json.RawMessage(`{"mine":1,"other":true}`), Pipeline: twoStages()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -141,7 +144,8 @@ func TestAnAgentRunsAJob(t *testing.T) {
 	}
 	beat(t, agent, a.Fence)
 	loss, epoch := 1.5, 0.5
-	lines := []api.Event{{Level: api.LevelInfo, Message: "hello", Stage: "forged", JobID: "forged"}, {Type: api.EventMetric, Level: api.LevelInfo, Loss: &loss, Epoch: &epoch, SamplesPerSec: &loss}, {Type: api.EventState, Level: api.LevelInfo, To: "succeeded"}}
+	lines := []api.Event{{Level: api.LevelInfo, Message: "hello", Stage: "forged", JobID: "forged"}, {Type: api.EventMetric,
+		Level: api.LevelInfo, Loss: &loss, Epoch: &epoch, SamplesPerSec: &loss}, {Type: api.EventState, Level: api.LevelInfo, To: "succeeded"}}
 	for range 2 {
 		ack, err := agent.AppendEvents(t.Context(), a.Fence, api.EventBatch{FirstSeq: 1, Events: lines})
 		if err != nil || ack.NextSeq != 4 {
@@ -161,7 +165,8 @@ func TestAnAgentRunsAJob(t *testing.T) {
 	}
 
 	made := put(t, agent, a.Fence, "", map[string]string{"metrics.json": `{"accuracy":1}`, "folder/x.bin": "x"})
-	report := api.AttemptReport{State: api.AttemptSucceeded, Output: json.RawMessage(`{"rows":1}`), Metrics: map[string]float64{"rows": 1}, Artifacts: made}
+	report := api.AttemptReport{State: api.AttemptSucceeded,
+		Output: json.RawMessage(`{"rows":1}`), Metrics: map[string]float64{"rows": 1}, Artifacts: made}
 	wrong := report
 	wrong.Artifacts = slices.Clone(made)
 	wrong.Artifacts[1].Size++
@@ -194,7 +199,8 @@ func TestAnAgentRunsAJob(t *testing.T) {
 	for _, in := range b.Inputs {
 		inputs = append(inputs, in.Stage+"/"+in.Name)
 	}
-	if want := []string{"first/folder/x.bin", "first/metrics.json", "source/" + d.ID + ".csv", "model/config.json"}; !slices.Equal(inputs, want) {
+	if want := []string{"first/folder/x.bin", "first/metrics.json",
+		"source/" + d.ID + ".csv", "model/config.json"}; !slices.Equal(inputs, want) {
 		t.Errorf("inputs %v, want %v", inputs, want)
 	}
 	if err := agent.ReportAttempt(t.Context(), b.Fence, api.AttemptReport{State: api.AttemptSucceeded}); err != nil {
@@ -227,7 +233,10 @@ func TestAnAgentRunsAJob(t *testing.T) {
 		t.Errorf("attempts %+v, %v", attempts, err)
 	}
 	m.wantPublished(t, job.ID+"/metrics.json", `{"accuracy":1}`)
-	m.wantMetrics(t, fmt.Sprintf(`training_loss{epoch="1",job_id="%s"} 1.5`, job.ID), fmt.Sprintf(`training_throughput_samples_per_sec{job_id="%s"} 1.5`, job.ID), `api_latency_seconds{endpoint="/api/v1/jobs",quantile="0.95"} `, `events_received_total{level="metric"} `, `api_requests_total{endpoint="/api/v1/jobs",method="POST",status="201"} 1`, "tunemesh_build_info{", "go_goroutines ")
+	m.wantMetrics(t, fmt.Sprintf(`training_loss{epoch="1",job_id="%s"} 1.5`, job.ID),
+		fmt.Sprintf(`training_throughput_samples_per_sec{job_id="%s"} 1.5`, job.ID),
+		`api_latency_seconds{endpoint="/api/v1/jobs",quantile="0.95"} `, `events_received_total{level="metric"} `,
+		`api_requests_total{endpoint="/api/v1/jobs",method="POST",status="201"} 1`, "tunemesh_build_info{", "go_goroutines ")
 }
 
 func (m *mesh) wantPublished(t *testing.T, key, want string) {
@@ -275,7 +284,8 @@ func TestAFailedAttemptIsTriedAgainFromItsCheckpoint(t *testing.T) {
 	user, agent := m.client(api.RoleUser), m.client(api.RoleNode)
 	d := upload(t, user, "t.csv", "text,label\na,b\n")
 	join(t, agent)
-	job, err := user.SubmitJob(t.Context(), api.JobSpec{DatasetID: d.ID, Pipeline: &api.Pipeline{Stages: []api.StageSpec{{Name: "only", Command: []string{"x"}, MaxAttempts: 2}}}})
+	job, err := user.SubmitJob(t.Context(),
+		api.JobSpec{DatasetID: d.ID, Pipeline: &api.Pipeline{Stages: []api.StageSpec{{Name: "only", Command: []string{"x"}, MaxAttempts: 2}}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -303,16 +313,19 @@ func TestAFailedAttemptIsTriedAgainFromItsCheckpoint(t *testing.T) {
 	if err := agent.Download(t.Context(), b.Checkpoint.Files[0], &got); err != nil || got.String() != "12345" {
 		t.Errorf("checkpoint %q, %v", got.String(), err)
 	}
-	if _, err := agent.AppendEvents(t.Context(), b.Fence, api.EventBatch{FirstSeq: 1, Events: []api.Event{{Level: api.LevelError, Message: "last words"}}}); err != nil {
+	if _, err := agent.AppendEvents(t.Context(), b.Fence,
+		api.EventBatch{FirstSeq: 1, Events: []api.Event{{Level: api.LevelError, Message: "last words"}}}); err != nil {
 		t.Fatal(err)
 	}
 	left := put(t, agent, b.Fence, "", map[string]string{"report.json": `{"rows":1}`})
 	wrong := slices.Clone(left)
 	wrong[0].Size++
-	if got := faults(t, agent.ReportAttempt(t.Context(), b.Fence, api.AttemptReport{State: api.AttemptFailed, Error: failure, Artifacts: wrong})); !slices.Equal(got, []string{"artifacts[0]"}) {
+	if got := faults(t, agent.ReportAttempt(t.Context(), b.Fence,
+		api.AttemptReport{State: api.AttemptFailed, Error: failure, Artifacts: wrong})); !slices.Equal(got, []string{"artifacts[0]"}) {
 		t.Errorf("a failure with an artifact of another size: names %v", got)
 	}
-	if err := agent.ReportAttempt(t.Context(), b.Fence, api.AttemptReport{State: api.AttemptFailed, Error: failure, Artifacts: left}); err != nil {
+	if err := agent.ReportAttempt(t.Context(), b.Fence,
+		api.AttemptReport{State: api.AttemptFailed, Error: failure, Artifacts: left}); err != nil {
 		t.Fatal(err)
 	}
 	listed, err := user.Artifacts(t.Context(), job.ID)
@@ -324,7 +337,8 @@ func TestAFailedAttemptIsTriedAgainFromItsCheckpoint(t *testing.T) {
 		t.Errorf("the report is %q, %v", got.String(), err)
 	}
 	letters, err := user.DeadLetters(t.Context(), job.ID)
-	if err != nil || len(letters) != 1 || letters[0].Error.Code != "FLAKY" || !letters[0].Error.Retryable || len(letters[0].Artifacts) != 1 || len(letters[0].Events) != 1 || letters[0].Events[0].Message != "last words" {
+	if err != nil || len(letters) != 1 || letters[0].Error.Code != "FLAKY" || !letters[0].Error.Retryable ||
+		len(letters[0].Artifacts) != 1 || len(letters[0].Events) != 1 || letters[0].Events[0].Message != "last words" {
 		t.Errorf("dead letters %+v, %v", letters, err)
 	}
 	all, err := user.DeadLetters(t.Context(), "")
@@ -339,7 +353,8 @@ func TestACancelledAttemptUploadsALastCheckpoint(t *testing.T) {
 	user, agent := m.client(api.RoleUser), m.client(api.RoleNode)
 	d := upload(t, user, "t.csv", "text,label\na,b\n")
 	join(t, agent)
-	job, err := user.SubmitJob(t.Context(), api.JobSpec{DatasetID: d.ID, Pipeline: &api.Pipeline{Stages: []api.StageSpec{{Name: "only", Command: []string{"x"}}}}})
+	job, err := user.SubmitJob(t.Context(),
+		api.JobSpec{DatasetID: d.ID, Pipeline: &api.Pipeline{Stages: []api.StageSpec{{Name: "only", Command: []string{"x"}}}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -356,7 +371,8 @@ func TestACancelledAttemptUploadsALastCheckpoint(t *testing.T) {
 	if err := agent.ReportCheckpoint(t.Context(), a.Fence, api.CheckpointReport{Name: "step_7", Files: saved}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := agent.RequestUploads(t.Context(), a.Fence, api.UploadRequest{Files: []api.UploadFile{{Name: "x", SHA256: sum(nil)}}}); !isStale(err) {
+	if _, err := agent.RequestUploads(t.Context(), a.Fence,
+		api.UploadRequest{Files: []api.UploadFile{{Name: "x", SHA256: sum(nil)}}}); !isStale(err) {
 		t.Errorf("an artifact of a cancelled attempt: %v", err)
 	}
 	if err := agent.ReportAttempt(t.Context(), a.Fence, api.AttemptReport{State: api.AttemptCancelled}); err != nil {

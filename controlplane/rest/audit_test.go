@@ -21,7 +21,8 @@ func auditedMesh(t *testing.T) *mesh {
 	term, end := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	m := newMesh(t, func(c *rest.Config) {
-		log := audit.New(audit.Config{Raft: c.Raft, Store: c.Store, Objects: c.Objects.(audit.Objects), Clock: time.Now, Log: slog.New(slog.DiscardHandler)})
+		log := audit.New(audit.Config{Raft: c.Raft, Store: c.Store,
+			Objects: c.Objects.(audit.Objects), Clock: time.Now, Log: slog.New(slog.DiscardHandler)})
 		c.Audit = log
 		go func() { defer close(done); log.Run(term) }()
 	})
@@ -32,7 +33,8 @@ func auditedMesh(t *testing.T) *mesh {
 func (m *mesh) auditLog(t *testing.T) []api.AuditEntry {
 	t.Helper()
 	var out []api.AuditEntry
-	if err := m.client(api.RoleAdmin).Audit(t.Context(), client.AuditQuery{Oldest: true}, func(e api.AuditEntry) bool { out = append(out, e); return true }); err != nil {
+	if err := m.client(api.RoleAdmin).Audit(t.Context(), client.AuditQuery{Oldest: true},
+		func(e api.AuditEntry) bool { out = append(out, e); return true }); err != nil {
 		t.Fatal(err)
 	}
 	return out
@@ -93,7 +95,8 @@ func TestTheAuditLogSaysWhoDidWhatFromWhere(t *testing.T) {
 			t.Fatalf("%d of these entries were found:\n%s\nin\n%s", found, strings.Join(want, "\n"), text)
 		}
 	}
-	for query, status := range map[string]int{"?actor=user&action=cancel-job&object=" + job: 200, "?sort=at": 422, "?since=yesterday": 422, "?cursor=x": 422} {
+	for query, status := range map[string]int{"?actor=user&action=cancel-job&object=" + job: 200,
+		"?sort=at": 422, "?since=yesterday": 422, "?cursor=x": 422} {
 		resp := m.send(t, "GET", "/api/v1/audit"+query, m.tokens[api.RoleAdmin], "")
 		var page struct{ Items []api.AuditEntry }
 		err := json.NewDecoder(resp.Body).Decode(&page)

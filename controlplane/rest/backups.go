@@ -28,10 +28,11 @@ type Backups interface {
 	Open(ctx context.Context, name string, unverified bool) (io.ReadCloser, error)
 }
 
-var backupOrder = order[api.Backup]{id: func(b api.Backup) string { return b.Name }, usual: "-taken_at", by: map[string]func(api.Backup) string{
-	"taken_at": func(b api.Backup) string { return when(b.TakenAt) },
-	"bytes":    func(b api.Backup) string { return number(b.Bytes) },
-}}
+var backupOrder = order[api.Backup]{id: func(b api.Backup) string { return b.Name },
+	usual: "-taken_at", by: map[string]func(api.Backup) string{
+		"taken_at": func(b api.Backup) string { return when(b.TakenAt) },
+		"bytes":    func(b api.Backup) string { return number(b.Bytes) },
+	}}
 
 func (s *Server) listBackups(ctx context.Context, in *ListParams) (*one[api.Backups], error) {
 	all := s.Backups.List(ctx)
@@ -111,5 +112,6 @@ func describeDownloadBackup(o *huma.Operation) {
 		{Name: "name", In: "path", Required: true, Schema: &huma.Schema{Type: "string"}},
 		{Name: "unverified", In: "query", Description: "true: allow a backup that another cluster made", Schema: &huma.Schema{Type: "string"}},
 	}
-	o.Responses = map[string]*huma.Response{"200": {Description: "The file", Content: map[string]*huma.MediaType{"application/octet-stream": {Schema: &huma.Schema{Type: "string", Format: "binary"}}}}}
+	o.Responses = map[string]*huma.Response{"200": {Description: "The file",
+		Content: map[string]*huma.MediaType{"application/octet-stream": {Schema: &huma.Schema{Type: "string", Format: "binary"}}}}}
 }

@@ -41,7 +41,8 @@ func TestALeaderAnswersWhenItHasCaughtUp(t *testing.T) {
 		t.Errorf("a leader that has caught up returns %s", resp.Status)
 	}
 
-	s, err := rest.New(rest.Config{Raft: raft, Store: empty, Events: m.events, Objects: m.store, Dispatch: dispatch.New(dispatch.Config{Store: empty})})
+	s, err := rest.New(rest.Config{Raft: raft, Store: empty, Events: m.events,
+		Objects: m.store, Dispatch: dispatch.New(dispatch.Config{Store: empty})})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,7 +22,8 @@ func TestANodeCannotClaimOtherObjectsByTheirNames(t *testing.T) {
 	}
 	fence := wantWork(t, agent, 0, 1).Attempts[0].Fence
 	name := "../../../raw/" + d.ID + ".csv"
-	claim := api.Artifact{Name: name, Size: d.Size, SHA256: d.SHA256, Bucket: api.BucketDatasets, Key: fmt.Sprintf("processed/%s/%d/%s", job.ID, fence, name)}
+	claim := api.Artifact{Name: name, Size: d.Size, SHA256: d.SHA256,
+		Bucket: api.BucketDatasets, Key: fmt.Sprintf("processed/%s/%d/%s", job.ID, fence, name)}
 	got := faults(t, agent.ReportAttempt(t.Context(), fence, api.AttemptReport{State: api.AttemptSucceeded, Artifacts: []api.Artifact{claim}}))
 	if !slices.Equal(got, []string{"artifacts[0].name"}) {
 		t.Errorf("as an artifact: names %v", got)
@@ -47,7 +48,8 @@ func TestAnAcceptedArtifactCannotBeReplaced(t *testing.T) {
 	const good, bad = "reviewed weights", "hostile weights!"
 	made := put(t, agent, fence, "", map[string]string{"weights.bin": good})
 	link := func() (api.UploadReply, error) {
-		return agent.RequestUploads(t.Context(), fence, api.UploadRequest{Files: []api.UploadFile{{Name: "weights.bin", Size: int64(len(bad)), SHA256: sum([]byte(bad))}}})
+		return agent.RequestUploads(t.Context(), fence,
+			api.UploadRequest{Files: []api.UploadFile{{Name: "weights.bin", Size: int64(len(bad)), SHA256: sum([]byte(bad))}}})
 	}
 	early, err := link()
 	if got := faults(t, err); !slices.Equal(got, []string{"files[0].sha256"}) {

@@ -56,7 +56,8 @@ type Cluster interface {
 // it to the leader.
 func isLocal(path string) bool {
 	switch path {
-	case api.PathStatus, api.PathServerStatus, "/api/v1/version", "/peer/v1/hello", "/peer/v1/bootstrap", "/api/v1/cluster/leave", "/api/v1/cluster/gossip":
+	case api.PathStatus, api.PathServerStatus, "/api/v1/version", "/peer/v1/hello",
+		"/peer/v1/bootstrap", "/api/v1/cluster/leave", "/api/v1/cluster/gossip":
 		return true
 	}
 	return false
@@ -115,7 +116,9 @@ type listServersIn struct {
 }
 
 func (s *Server) listServers(ctx context.Context, in *listServersIn) (*listOut[api.Peer], error) {
-	return serverOrder.page(only(s.Cluster.Peers(ctx), func(p api.Peer) bool { return in.Suffrage == "" || string(p.Suffrage) == in.Suffrage }), in.ListParams)
+	return serverOrder.page(only(s.Cluster.Peers(ctx), func(p api.Peer) bool {
+		return in.Suffrage == "" || string(p.Suffrage) == in.Suffrage
+	}), in.ListParams)
 }
 
 func (s *Server) listGossip(ctx context.Context, _ *struct{}) (*one[api.Gossip], error) {
@@ -191,7 +194,8 @@ func (s *Server) changeClusterSettings(ctx context.Context, in *settingsIn) (*se
 	if in.Body.RateLimits != nil {
 		settings.RateLimits = *in.Body.RateLimits
 	}
-	if _, err := s.Raft.Apply(ctx, state.IfUnchanged(state.SetClusterSettings{Settings: settings}, state.KindSettings, "", in.indexOr(index))); err != nil {
+	if _, err := s.Raft.Apply(ctx,
+		state.IfUnchanged(state.SetClusterSettings{Settings: settings}, state.KindSettings, "", in.indexOr(index))); err != nil {
 		return nil, err
 	}
 	return s.clusterSettings(ctx, &readIn{})

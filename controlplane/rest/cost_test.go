@@ -20,9 +20,11 @@ import (
 func BenchmarkProtection(b *testing.B) {
 	m := newMesh(b, func(c *rest.Config) {
 		c.RateLimits = true
-		c.Audit = audit.New(audit.Config{Raft: c.Raft, Store: c.Store, Objects: c.Objects.(audit.Objects), Clock: time.Now, Log: slog.New(slog.DiscardHandler)})
+		c.Audit = audit.New(audit.Config{Raft: c.Raft, Store: c.Store,
+			Objects: c.Objects.(audit.Objects), Clock: time.Now, Log: slog.New(slog.DiscardHandler)})
 	})
-	if _, err := m.client(api.RoleAdmin).SetClusterSettings(b.Context(), api.ClusterSettings{RateLimits: api.RateLimits{Requests: 1_000_000}}); err != nil {
+	if _, err := m.client(api.RoleAdmin).SetClusterSettings(b.Context(),
+		api.ClusterSettings{RateLimits: api.RateLimits{Requests: 1_000_000}}); err != nil {
 		b.Fatal(err)
 	}
 	// The handlers take turns in any order, so that other work on this machine slows all of them down

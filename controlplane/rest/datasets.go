@@ -27,10 +27,14 @@ const uploadIdleTime = time.Minute
 
 func describeUpload(o *huma.Operation) {
 	o.Description = "The request body is the file itself. Uploading the same bytes again returns the existing dataset, with status 200 instead of 201."
-	o.Parameters = []*huma.Param{{Name: "name", In: "query", Required: true, Description: "file name with its extension, such as data.csv", Schema: &huma.Schema{Type: "string", MaxLength: new(catalog.MaxFileName)}},
-		{Name: "workspace", In: "query", Description: "workspace that the dataset belongs to; by default the only one that you can change, or default", Schema: &huma.Schema{Type: "string", MaxLength: new(catalog.MaxFileName)}}}
-	o.RequestBody = &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{"application/octet-stream": {Schema: &huma.Schema{Type: "string", Format: "binary"}}}}
-	o.Responses = map[string]*huma.Response{"201": {Description: "Created", Content: map[string]*huma.MediaType{"application/json": {Schema: &huma.Schema{Ref: "#/components/schemas/Dataset"}}}}}
+	o.Parameters = []*huma.Param{{Name: "name", In: "query", Required: true, Description: "file name with its extension, such as data.csv",
+		Schema: &huma.Schema{Type: "string", MaxLength: new(catalog.MaxFileName)}},
+		{Name: "workspace", In: "query", Description: "workspace that the dataset belongs to; by default the only one that you can change, or default",
+			Schema: &huma.Schema{Type: "string", MaxLength: new(catalog.MaxFileName)}}}
+	o.RequestBody = &huma.RequestBody{Required: true,
+		Content: map[string]*huma.MediaType{"application/octet-stream": {Schema: &huma.Schema{Type: "string", Format: "binary"}}}}
+	o.Responses = map[string]*huma.Response{"201": {Description: "Created",
+		Content: map[string]*huma.MediaType{"application/json": {Schema: &huma.Schema{Ref: "#/components/schemas/Dataset"}}}}}
 }
 
 // uploadDataset streams a file into the object store and records it.
@@ -130,11 +134,12 @@ func (p *idleTimeoutReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-var datasetOrder = order[api.Dataset]{id: func(d api.Dataset) string { return d.ID }, usual: "-created_at", by: map[string]func(api.Dataset) string{
-	"created_at": func(d api.Dataset) string { return when(d.CreatedAt) },
-	"name":       func(d api.Dataset) string { return word(d.Name) },
-	"size":       func(d api.Dataset) string { return number(d.Size) },
-}}
+var datasetOrder = order[api.Dataset]{id: func(d api.Dataset) string { return d.ID },
+	usual: "-created_at", by: map[string]func(api.Dataset) string{
+		"created_at": func(d api.Dataset) string { return when(d.CreatedAt) },
+		"name":       func(d api.Dataset) string { return word(d.Name) },
+		"size":       func(d api.Dataset) string { return number(d.Size) },
+	}}
 
 type listDatasetsIn struct {
 	ListParams
@@ -146,7 +151,8 @@ type listDatasetsIn struct {
 
 func (s *Server) listDatasets(ctx context.Context, in *listDatasetsIn) (*listOut[api.Dataset], error) {
 	return datasetOrder.page(only(s.view(ctx).Datasets(), func(d api.Dataset) bool {
-		return contains(d.Name, in.Name) && inWorkspace(d.Workspace, in.Workspace) && (in.Owner == "" || d.Owner.ID == in.Owner || d.Owner.Name == in.Owner) && (in.Format == "" || d.Format == in.Format)
+		return contains(d.Name, in.Name) && inWorkspace(d.Workspace, in.Workspace) &&
+			(in.Owner == "" || d.Owner.ID == in.Owner || d.Owner.Name == in.Owner) && (in.Format == "" || d.Format == in.Format)
 	}), in.ListParams)
 }
 

@@ -124,7 +124,9 @@ func (s *Server) deleteCheckpoints(ctx context.Context, in *deleteCheckpointsIn)
 	return s.awaitDeletion(ctx, api.DeletionCheckpoints, in.ID)
 }
 
-var garbageOrder = order[api.GarbageItem]{id: func(i api.GarbageItem) string { return i.Kind + " " + i.ID + " " + i.Reason }, usual: "-bytes", by: map[string]func(api.GarbageItem) string{
+var garbageOrder = order[api.GarbageItem]{id: func(i api.GarbageItem) string {
+	return i.Kind + " " + i.ID + " " + i.Reason
+}, usual: "-bytes", by: map[string]func(api.GarbageItem) string{
 	"bytes": func(i api.GarbageItem) string { return number(i.Bytes) },
 	"files": func(i api.GarbageItem) string { return number(i.Files) },
 	"kind":  func(i api.GarbageItem) string { return i.Kind },
@@ -156,7 +158,8 @@ func (s *Server) collectGarbage(ctx context.Context, _ *struct{}) (*one[api.Garb
 // unchanged.
 func (s *Server) garbageFailed(err error) error {
 	var domain *state.Error
-	for _, known := range []error{consensus.ErrNotLeader, consensus.ErrUnknownOutcome, consensus.ErrOverloaded, consensus.ErrDiskFull, context.Canceled, context.DeadlineExceeded} {
+	for _, known := range []error{consensus.ErrNotLeader, consensus.ErrUnknownOutcome,
+		consensus.ErrOverloaded, consensus.ErrDiskFull, context.Canceled, context.DeadlineExceeded} {
 		if errors.Is(err, known) {
 			return err
 		}

@@ -55,7 +55,8 @@ func (m *mesh) ran(t *testing.T, user, agent *client.Client, dataset string, end
 		set = wantWork(t, agent, set.Index, 1)
 	}
 	second := set.Attempts[0].Fence
-	report := api.AttemptReport{State: end, Artifacts: put(t, agent, second, "", map[string]string{"adapter/model.bin": strings.Repeat("a", 3000)})}
+	report := api.AttemptReport{State: end,
+		Artifacts: put(t, agent, second, "", map[string]string{"adapter/model.bin": strings.Repeat("a", 3000)})}
 	if end == api.AttemptFailed {
 		report.Error = &api.StageError{Class: "config", Code: "X", Message: "x"}
 	}
@@ -300,7 +301,8 @@ func TestRetentionIsVisibleBeforeItDeletes(t *testing.T) {
 		t.Errorf("30 days, too early: %+v", g.Items)
 	}
 	m.skew = 31 * 24 * time.Hour
-	if g := limit(api.Retention{Days: 30}); !isJob(g, old.ID) || !isJob(g, younger.ID) || len(garbageOf(g, unused.ID)) != 1 || len(garbageOf(g, d.ID)) != 1 {
+	if g := limit(api.Retention{Days: 30}); !isJob(g, old.ID) || !isJob(g, younger.ID) ||
+		len(garbageOf(g, unused.ID)) != 1 || len(garbageOf(g, d.ID)) != 1 {
 		t.Errorf("30 days later: %+v", g.Items)
 	}
 	if _, err := admin.CollectGarbage(t.Context()); err != nil {

@@ -24,11 +24,13 @@ import (
 func (s *Server) describeChat(o *huma.Operation) {
 	o.Description = "Understands the requests of OpenAI's clients, with /api/v1/deployments/{id} as base URL. A request to a deployment that is starting waits up to a minute."
 	schemas := s.api.OpenAPI().Components.Schemas
-	in, out := schemas.Schema(reflect.TypeFor[api.ChatRequest](), true, "ChatRequest"), schemas.Schema(reflect.TypeFor[api.ChatCompletion](), true, "ChatCompletion")
+	in, out := schemas.Schema(reflect.TypeFor[api.ChatRequest](), true, "ChatRequest"),
+		schemas.Schema(reflect.TypeFor[api.ChatCompletion](), true, "ChatCompletion")
 	o.Metadata = map[string]any{metaErrors: &huma.MediaType{Schema: schemas.Schema(reflect.TypeFor[api.ChatError](), true, "ChatError")}}
 	o.Parameters = []*huma.Param{{Name: "id", In: "path", Required: true, Schema: &huma.Schema{Type: "string"}}}
 	o.RequestBody = &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{"application/json": {Schema: in}}}
-	o.Responses = map[string]*huma.Response{"200": {Description: "The answer", Content: map[string]*huma.MediaType{"application/json": {Schema: out}, "text/event-stream": {}}}}
+	o.Responses = map[string]*huma.Response{"200": {Description: "The answer",
+		Content: map[string]*huma.MediaType{"application/json": {Schema: out}, "text/event-stream": {}}}}
 }
 
 type createDeploymentIn struct{ Body api.DeploymentSpec }
@@ -71,10 +73,11 @@ func (s *Server) deployments(view state.View) catalog.Deployments {
 	return catalog.Deployments{View: view, Leader: s.Dispatch, Ready: s.relay.Ready}
 }
 
-var deploymentOrder = order[api.Deployment]{id: func(d api.Deployment) string { return d.ID }, usual: "-created_at", by: map[string]func(api.Deployment) string{
-	"created_at": func(d api.Deployment) string { return when(d.CreatedAt) },
-	"model":      func(d api.Deployment) string { return d.Model },
-}}
+var deploymentOrder = order[api.Deployment]{id: func(d api.Deployment) string { return d.ID },
+	usual: "-created_at", by: map[string]func(api.Deployment) string{
+		"created_at": func(d api.Deployment) string { return when(d.CreatedAt) },
+		"model":      func(d api.Deployment) string { return d.Model },
+	}}
 
 type listDeploymentsIn struct {
 	ListParams

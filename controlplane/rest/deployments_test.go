@@ -48,7 +48,8 @@ func TestAChatGoesThroughTheAgent(t *testing.T) {
 		}
 	})
 	var got []string
-	out, err := user.Chat(t.Context(), d.ID, api.ChatRequest{Messages: []api.ChatMessage{{Role: "user", Content: "hello"}}}, func(piece string) { got = append(got, piece) })
+	out, err := user.Chat(t.Context(), d.ID, api.ChatRequest{Messages: []api.ChatMessage{{Role: "user", Content: "hello"}}},
+		func(piece string) { got = append(got, piece) })
 	agentSide.Wait()
 	if err != nil || strings.Join(got, "|") != "one |two" || out.Model != "tiny" {
 		t.Errorf("%v: %q from %q", err, got, out.Model)
@@ -56,7 +57,8 @@ func TestAChatGoesThroughTheAgent(t *testing.T) {
 	if d, err = user.DeleteDeployment(t.Context(), d.ID); err != nil || d.State != api.DeploymentStopped {
 		t.Errorf("%v: %+v", err, d)
 	}
-	if _, err := user.Chat(t.Context(), d.ID, api.ChatRequest{Messages: []api.ChatMessage{{Role: "user", Content: "hello"}}}, func(string) {}); err == nil || !strings.Contains(err.Error(), "stopped") {
+	if _, err := user.Chat(t.Context(), d.ID, api.ChatRequest{Messages: []api.ChatMessage{{Role: "user", Content: "hello"}}},
+		func(string) {}); err == nil || !strings.Contains(err.Error(), "stopped") {
 		t.Errorf("a stopped deployment responds: %v", err)
 	}
 }

@@ -101,7 +101,8 @@ func (s *Server) describeResponses(o *huma.Operation, need api.Role, problems *h
 		again.Description = "It existed already"
 		o.Responses["200"] = &again
 	}
-	statuses := append([]int{http.StatusUnprocessableEntity, http.StatusTooManyRequests, http.StatusInternalServerError, http.StatusServiceUnavailable}, o.Errors...)
+	statuses := append([]int{http.StatusUnprocessableEntity, http.StatusTooManyRequests,
+		http.StatusInternalServerError, http.StatusServiceUnavailable}, o.Errors...)
 	if need != auth.Public {
 		statuses = append(statuses, http.StatusUnauthorized, http.StatusForbidden)
 	}
@@ -118,7 +119,8 @@ func (s *Server) describeResponses(o *huma.Operation, need api.Role, problems *h
 		if media := o.RequestBody.Content["application/json"]; media != nil && examples[o.OperationID] != "" {
 			media.Example = json.RawMessage(examples[o.OperationID])
 		}
-		statuses = append(statuses, http.StatusBadRequest, http.StatusRequestTimeout, http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType)
+		statuses = append(statuses, http.StatusBadRequest, http.StatusRequestTimeout,
+			http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType)
 	}
 	content := map[string]*huma.MediaType{problem.ContentType: problems}
 	if others, ok := o.Metadata[metaErrors].(*huma.MediaType); ok {
@@ -186,7 +188,8 @@ func finished(doc *huma.OpenAPI) ([]byte, error) {
 		schemas["JobConfig"] = config
 	}
 	if used["StageOutput"] {
-		schemas["StageOutput"] = map[string]any{"type": "object", "description": "What a stage has found out, under the name of its kind. Custom stages choose their own keys.", "properties": outputs}
+		schemas["StageOutput"] = map[string]any{"type": "object",
+			"description": "What a stage has found out, under the name of its kind. Custom stages choose their own keys.", "properties": outputs}
 	}
 	return json.Marshal(out)
 }

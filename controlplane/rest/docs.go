@@ -49,7 +49,9 @@ const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; con
 
 // plainRoutes registers the routes that are not in the OpenAPI description.
 func (s *Server) plainRoutes() error {
-	files := map[string][2]string{"/docs": {"docs.html", "text/html; charset=utf-8"}, "/docs/docs.js": {"docs.js", "text/javascript; charset=utf-8"}, "/docs/docs.css": {"docs.css", "text/css; charset=utf-8"}, "/docs/start.py": {"start.py", "text/plain; charset=utf-8"}}
+	files := map[string][2]string{"/docs": {"docs.html", "text/html; charset=utf-8"},
+		"/docs/docs.js":  {"docs.js", "text/javascript; charset=utf-8"},
+		"/docs/docs.css": {"docs.css", "text/css; charset=utf-8"}, "/docs/start.py": {"start.py", "text/plain; charset=utf-8"}}
 	for path, file := range files {
 		data, err := fs.ReadFile(page, "page/"+file[0])
 		if err != nil {

@@ -17,7 +17,8 @@ func TestARenamedJobIsStillTheSameToARetry(t *testing.T) {
 	m := newMesh(t)
 	user := m.client(api.RoleUser)
 	d := upload(t, user, "t.csv", "text,label\na,b\n")
-	spec := api.JobSpec{ID: "job_01JDCK3V5W8M2N4P6Q7R8S9T0V", Name: "first", DatasetID: d.ID, Labels: map[string]string{"team": "a", "old": "1"}, Pipeline: twoStages()}
+	spec := api.JobSpec{ID: "job_01JDCK3V5W8M2N4P6Q7R8S9T0V", Name: "first", DatasetID: d.ID,
+		Labels: map[string]string{"team": "a", "old": "1"}, Pipeline: twoStages()}
 	if _, err := user.SubmitJob(t.Context(), spec); err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +70,8 @@ func TestAChecksRowsComeInPages(t *testing.T) {
 			reads++
 			p := &contract.Preview{Rows: 250, Findings: map[string]int64{"missing": 250}}
 			for i := range int64(250) {
-				p.FoundRows = append(p.FoundRows, contract.PreviewRow{Row: i + 2, LeftOut: true, Findings: []contract.PreviewFinding{{Code: "missing", LeftOut: true, Message: "has no text"}}})
+				p.FoundRows = append(p.FoundRows, contract.PreviewRow{Row: i + 2, LeftOut: true,
+					Findings: []contract.PreviewFinding{{Code: "missing", LeftOut: true, Message: "has no text"}}})
 			}
 			return p, nil
 		})
@@ -93,7 +95,8 @@ func TestAChecksRowsComeInPages(t *testing.T) {
 	if len(rows) != 250 || !slices.IsSorted(rows) || reads != 1 {
 		t.Errorf("%d rows, the file was read %d times", len(rows), reads)
 	}
-	if _, err := user.CheckDataset(t.Context(), d.ID, api.DatasetCheckRequest{Config: json.RawMessage(`{"sed":1}`)}); err == nil || !strings.Contains(err.Error(), "sed") {
+	if _, err := user.CheckDataset(t.Context(), d.ID, api.DatasetCheckRequest{Config: json.RawMessage(`{"sed":1}`)}); err == nil ||
+		!strings.Contains(err.Error(), "sed") {
 		t.Errorf("a misspelt setting: %v", err)
 	}
 }
@@ -105,7 +108,8 @@ func TestUsageOfTheMesh(t *testing.T) {
 	join(t, agent)
 	failed := m.ran(t, user, agent, d.ID, api.AttemptFailed)
 	groups, err := user.Failures(t.Context())
-	if err != nil || len(groups) != 1 || groups[0].Count != 1 || groups[0].Code != "X" || groups[0].Items[0].JobID != failed.ID || groups[0].Items[0].NodeName != "test" {
+	if err != nil || len(groups) != 1 || groups[0].Count != 1 || groups[0].Code != "X" ||
+		groups[0].Items[0].JobID != failed.ID || groups[0].Items[0].NodeName != "test" {
 		t.Errorf("%v: failures %+v", err, groups)
 	}
 	attempts, err := user.NodeAttempts(t.Context(), nodeName, 1)

@@ -38,7 +38,8 @@ func (w machine) enrol(t *testing.T, m *mesh, token, name string, change ...func
 	if err != nil {
 		return api.EnrolReply{}, err
 	}
-	r := api.EnrolRequest{Name: name, PublicKey: w.key.Public().(ed25519.PublicKey), Challenge: challenge.Challenge, Signature: ed25519.Sign(w.key, api.EnrolMessage(w.id, challenge.Challenge))}
+	r := api.EnrolRequest{Name: name, PublicKey: w.key.Public().(ed25519.PublicKey),
+		Challenge: challenge.Challenge, Signature: ed25519.Sign(w.key, api.EnrolMessage(w.id, challenge.Challenge))}
 	for _, f := range change {
 		f(&r)
 	}
@@ -46,7 +47,8 @@ func (w machine) enrol(t *testing.T, m *mesh, token, name string, change ...func
 }
 
 func (m *mesh) with(token string) *client.Client {
-	return client.New(client.Config{Servers: []string{m.url}, Token: token, Retries: -1, HTTP: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}})
+	return client.New(client.Config{Servers: []string{m.url}, Token: token, Retries: -1,
+		HTTP: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}})
 }
 
 func (m *mesh) newToken(t *testing.T, r api.TokenRequest) api.TokenReply {
@@ -67,7 +69,8 @@ func status(err error) int {
 }
 
 func registration(w machine) api.Registration {
-	return api.Registration{Name: "ws", PublicKey: w.key.Public().(ed25519.PublicKey), Capability: capability(), Digest: "d1", Version: "test", Protocol: api.ProtocolVersion}
+	return api.Registration{Name: "ws", PublicKey: w.key.Public().(ed25519.PublicKey),
+		Capability: capability(), Digest: "d1", Version: "test", Protocol: api.ProtocolVersion}
 }
 
 func TestANodeIsIdentifiedByItsKeyAndActsOnlyForItself(t *testing.T) {
@@ -156,13 +159,15 @@ func TestEnrollingNeedsTheKeyAndAFreshChallengeAndAToken(t *testing.T) {
 		change func(*api.EnrolRequest)
 		want   int
 	}{
-		"no token":               {"", nil, 401},
-		"a viewer's token":       {viewer, nil, 401},
-		"a server's token":       {server, nil, 401},
-		"an expired token":       {short, nil, 401},
-		"a revoked token":        {revoked.Token, nil, 401},
-		"another key":            {token, func(r *api.EnrolRequest) { r.PublicKey = thief.key.Public().(ed25519.PublicKey) }, 422},
-		"another key's mark":     {token, func(r *api.EnrolRequest) { r.Signature = ed25519.Sign(thief.key, api.EnrolMessage(w.id, r.Challenge)) }, 401},
+		"no token":         {"", nil, 401},
+		"a viewer's token": {viewer, nil, 401},
+		"a server's token": {server, nil, 401},
+		"an expired token": {short, nil, 401},
+		"a revoked token":  {revoked.Token, nil, 401},
+		"another key":      {token, func(r *api.EnrolRequest) { r.PublicKey = thief.key.Public().(ed25519.PublicKey) }, 422},
+		"another key's mark": {token, func(r *api.EnrolRequest) {
+			r.Signature = ed25519.Sign(thief.key, api.EnrolMessage(w.id, r.Challenge))
+		}, 401},
 		"an invented challenge":  {token, func(r *api.EnrolRequest) { r.Challenge = "AAAA" }, 401},
 		"a challenge of another": {token, func(r *api.EnrolRequest) { r.Challenge = challengeOf(t, m, thief.id) }, 401},
 		"no name":                {token, func(r *api.EnrolRequest) { r.Name = "" }, 422},

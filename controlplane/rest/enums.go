@@ -34,7 +34,8 @@ func enum[T ~string](values ...T) bool {
 
 var _ = enum(api.JobPending, api.JobRunning, api.JobSucceeded, api.JobFailed, api.JobCancelled) &&
 	enum(api.StagePending, api.StageReady, api.StageRunning, api.StageSucceeded, api.StageFailed, api.StageCancelled, api.StageSkipped) &&
-	enum(api.AttemptPlaced, api.AttemptRunning, api.AttemptUnknown, api.AttemptSucceeded, api.AttemptFailed, api.AttemptCancelled, api.AttemptLost) &&
+	enum(api.AttemptPlaced, api.AttemptRunning, api.AttemptUnknown,
+		api.AttemptSucceeded, api.AttemptFailed, api.AttemptCancelled, api.AttemptLost) &&
 	enum(api.NodeUnseen, api.NodeAlive, api.NodeDisconnected) &&
 	enum(api.RoleAdmin, api.RoleUser, api.RoleViewer, api.RoleMetrics, api.RoleNode, api.RoleServer) &&
 	enum(api.EventLog, api.EventMetric, api.EventState, api.EventGap) &&

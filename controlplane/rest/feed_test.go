@@ -81,7 +81,9 @@ func TestTheFeedHasTheStateAndThenEachChange(t *testing.T) {
 	}
 	f.until("the start of the attempt", func(c api.Change) bool { return c.Job != nil && c.Job.Stages[0].StartedAt != nil })
 	loss := 1.5
-	if _, err := agent.AppendEvents(t.Context(), a.Fence, api.EventBatch{FirstSeq: 1, Events: []api.Event{{Type: api.EventMetric, Level: api.LevelInfo, Loss: &loss, Progress: &api.Progress{Done: 3, Total: 10, Unit: "steps"}}}}); err != nil {
+	if _, err := agent.AppendEvents(t.Context(), a.Fence,
+		api.EventBatch{FirstSeq: 1, Events: []api.Event{{Type: api.EventMetric, Level: api.LevelInfo,
+			Loss: &loss, Progress: &api.Progress{Done: 3, Total: 10, Unit: "steps"}}}}); err != nil {
 		t.Fatal(err)
 	}
 	if c := f.until("the loss", func(c api.Change) bool { return c.Type == api.ChangeEvents }); c.ID != job.ID || *c.Events[0].Loss != loss {

@@ -22,7 +22,8 @@ func (m *mesh) small(t *testing.T, name string) {
 		t.Fatal(err)
 	}
 	a.Name = "config.json"
-	if _, err := m.node.Apply(t.Context(), state.CreateModel{Model: api.Model{Name: name, Architecture: "LlamaForCausalLM", SHA256: name, Files: []api.Artifact{a}}}); err != nil {
+	if _, err := m.node.Apply(t.Context(),
+		state.CreateModel{Model: api.Model{Name: name, Architecture: "LlamaForCausalLM", SHA256: name, Files: []api.Artifact{a}}}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -38,7 +39,8 @@ func training(t *testing.T, user *client.Client, dataset, config string) api.Job
 }
 
 func trainingSpec(dataset, config string) api.JobSpec {
-	return api.JobSpec{DatasetID: dataset, Config: json.RawMessage(config), Pipeline: &api.Pipeline{Stages: []api.StageSpec{{Name: "training"}}}}
+	return api.JobSpec{DatasetID: dataset, Config: json.RawMessage(config),
+		Pipeline: &api.Pipeline{Stages: []api.StageSpec{{Name: "training"}}}}
 }
 
 // trained runs a job's training as a node would, with the given files as its artifacts.
@@ -76,7 +78,8 @@ func TestAJobWithInitAdapterGetsTheAdaptersFiles(t *testing.T) {
 	for _, s := range p.Stages[0].Settings {
 		told[s.Field] = s.Value
 	}
-	for field, want := range map[string]string{"training.init_adapter": first.ID, "training.rank": "3", "training.alpha": "5", "training.use_rslora": "true", "training.target_modules": "q_proj,v_proj"} {
+	for field, want := range map[string]string{"training.init_adapter": first.ID, "training.rank": "3",
+		"training.alpha": "5", "training.use_rslora": "true", "training.target_modules": "q_proj,v_proj"} {
 		if told[field] != want {
 			t.Errorf("the plan says %s is %q, want %q", field, told[field], want)
 		}

@@ -18,11 +18,13 @@ func describeJobFile(o *huma.Operation) {
 	text := &huma.Schema{Type: "string"}
 	o.Parameters = []*huma.Param{
 		{Name: "id", In: "path", Required: true, Description: "id of the job", Schema: text},
-		{Name: "path", In: "path", Required: true, Description: "name of the artifact; it may contain slashes", Schema: text, Example: "metrics.json"},
+		{Name: "path", In: "path", Required: true,
+			Description: "name of the artifact; it may contain slashes", Schema: text, Example: "metrics.json"},
 		{Name: "Range", In: "header", Description: "part of the file", Schema: text, Example: "bytes=0-1023"},
 	}
 	bytes := map[string]*huma.MediaType{"application/octet-stream": {Schema: &huma.Schema{Type: "string", Format: "binary"}}}
-	o.Responses = map[string]*huma.Response{"200": {Description: "The file", Content: bytes}, "206": {Description: "The requested part", Content: bytes},
+	o.Responses = map[string]*huma.Response{"200": {Description: "The file", Content: bytes},
+		"206": {Description: "The requested part", Content: bytes},
 		"304": {Description: "The client has the file already"}, "416": {Description: "The file does not have the requested part"}}
 }
 
@@ -30,7 +32,8 @@ func describeJobFile(o *huma.Operation) {
 // no type is among them that a browser would run in the page's origin.
 var fileTypes = map[string]string{
 	".json": "application/json", ".png": "image/png", ".jpg": "image/jpeg",
-	".jsonl": "text/plain; charset=utf-8", ".txt": "text/plain; charset=utf-8", ".csv": "text/plain; charset=utf-8", ".md": "text/plain; charset=utf-8", ".log": "text/plain; charset=utf-8",
+	".jsonl": "text/plain; charset=utf-8", ".txt": "text/plain; charset=utf-8",
+	".csv": "text/plain; charset=utf-8", ".md": "text/plain; charset=utf-8", ".log": "text/plain; charset=utf-8",
 }
 
 // serveJobFile sends a file of a job from the server's own origin.

@@ -209,10 +209,11 @@ func (s *Server) listStages(ctx context.Context, in *listStagesIn) (*listOut[api
 	return stageOrder.page(only(d.Stages, func(st api.Stage) bool { return in.State == "" || string(st.State) == in.State }), in.ListParams)
 }
 
-var attemptOrder = order[api.Attempt]{id: func(a api.Attempt) string { return number(int64(a.Fence)) }, by: map[string]func(api.Attempt) string{
-	"placed_at": func(a api.Attempt) string { return when(a.PlacedAt) },
-	"stage":     func(a api.Attempt) string { return a.Stage },
-}}
+var attemptOrder = order[api.Attempt]{id: func(a api.Attempt) string { return number(int64(a.Fence)) },
+	by: map[string]func(api.Attempt) string{
+		"placed_at": func(a api.Attempt) string { return when(a.PlacedAt) },
+		"stage":     func(a api.Attempt) string { return a.Stage },
+	}}
 
 // inJobIn are the parameters of a list of what belongs to a job's stages.
 type inJobIn struct {
@@ -226,13 +227,16 @@ func (s *Server) listAttempts(ctx context.Context, in *inJobIn) (*listOut[api.At
 	if _, err := view.Job(in.ID); err != nil {
 		return nil, err
 	}
-	return attemptOrder.page(only(view.Attempts(in.ID), func(a api.Attempt) bool { return in.Stage == "" || a.Stage == in.Stage }), in.ListParams)
+	return attemptOrder.page(only(view.Attempts(in.ID), func(a api.Attempt) bool {
+		return in.Stage == "" || a.Stage == in.Stage
+	}), in.ListParams)
 }
 
-var artifactOrder = order[api.StageArtifact]{id: func(a api.StageArtifact) string { return a.Stage + "/" + a.Name }, by: map[string]func(api.StageArtifact) string{
-	"name": func(a api.StageArtifact) string { return a.Name },
-	"size": func(a api.StageArtifact) string { return number(a.Size) },
-}}
+var artifactOrder = order[api.StageArtifact]{id: func(a api.StageArtifact) string { return a.Stage + "/" + a.Name },
+	by: map[string]func(api.StageArtifact) string{
+		"name": func(a api.StageArtifact) string { return a.Name },
+		"size": func(a api.StageArtifact) string { return number(a.Size) },
+	}}
 
 func (s *Server) listArtifacts(ctx context.Context, in *inJobIn) (*listOut[api.StageArtifact], error) {
 	stages, err := s.view(ctx).Stages(in.ID)
@@ -263,10 +267,11 @@ func (s *Server) withURL(ctx context.Context, a api.Artifact) (api.Artifact, err
 	return a, err
 }
 
-var deadLetterOrder = order[api.DeadLetter]{id: func(l api.DeadLetter) string { return number(int64(l.Fence)) }, by: map[string]func(api.DeadLetter) string{
-	"created_at": func(l api.DeadLetter) string { return when(l.CreatedAt) },
-	"stage":      func(l api.DeadLetter) string { return l.Stage },
-}}
+var deadLetterOrder = order[api.DeadLetter]{id: func(l api.DeadLetter) string { return number(int64(l.Fence)) },
+	by: map[string]func(api.DeadLetter) string{
+		"created_at": func(l api.DeadLetter) string { return when(l.CreatedAt) },
+		"stage":      func(l api.DeadLetter) string { return l.Stage },
+	}}
 
 func ofStage(stage string) func(api.DeadLetter) bool {
 	return func(l api.DeadLetter) bool { return stage == "" || l.Stage == stage }

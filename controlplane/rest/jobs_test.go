@@ -51,7 +51,8 @@ func TestARepeatedSubmitIsTheSameJob(t *testing.T) {
 	if err != nil || again.CreatedAt != first.CreatedAt {
 		t.Errorf("again: %+v, %v", again, err)
 	}
-	if first.Model != modelName || first.Owner.Name != "user" || len(first.Stages) != len(api.DefaultPipeline().Stages) || first.Stages[0].State != api.StageReady {
+	if first.Model != modelName || first.Owner.Name != "user" ||
+		len(first.Stages) != len(api.DefaultPipeline().Stages) || first.Stages[0].State != api.StageReady {
 		t.Errorf("the job is %+v", first)
 	}
 	spec.Name = "other"
@@ -123,7 +124,8 @@ func (m *mesh) do(t testing.TB, method, path string, body []byte, out any) *http
 		t.Fatal(err)
 	}
 	token := m.tokens[api.RoleAdmin]
-	if rule := m.rest.Rules(); len(rule) > 0 && strings.Contains(path, "/attempts/") && method == "POST" || strings.HasSuffix(path, "/heartbeat") || strings.HasSuffix(path, "/assignments") || method == "PUT" {
+	if rule := m.rest.Rules(); len(rule) > 0 && strings.Contains(path, "/attempts/") && method == "POST" ||
+		strings.HasSuffix(path, "/heartbeat") || strings.HasSuffix(path, "/assignments") || method == "PUT" {
 		token = m.tokens[api.RoleNode]
 	}
 	req.Header.Set("Authorization", "Bearer "+token)

@@ -103,7 +103,8 @@ func TestAFollowerPassesRequestsOnToTheLeader(t *testing.T) {
 func TestAStaleReadIsAnsweredByAnyServer(t *testing.T) {
 	m := newMesh(t)
 	f := follow(t, m, &follower{})
-	for path, want := range map[string]int{"/api/v1/models?stale": 200, "/api/v1/models?stale=true": 200, "/api/v1/models": 503, "/api/v1/models?stale=false": 503, "/healthz": 200, "/readyz": 503, "/api/v1/version": 200} {
+	for path, want := range map[string]int{"/api/v1/models?stale": 200, "/api/v1/models?stale=true": 200,
+		"/api/v1/models": 503, "/api/v1/models?stale=false": 503, "/healthz": 200, "/readyz": 503, "/api/v1/version": 200} {
 		resp := f.get(t, path, nil)
 		if resp.StatusCode != want {
 			t.Errorf("%s: %s, want %d", path, resp.Status, want)
@@ -218,7 +219,8 @@ func TestTheClientSwitchesToAnotherServer(t *testing.T) {
 		_ = json.NewEncoder(w).Encode(api.Problem{Title: "Service Unavailable", Status: 503, Type: api.ProblemNotLeader})
 	}))
 	defer sick.Close()
-	c := client.New(client.Config{Servers: []string{"http://127.0.0.1:1", sick.URL, m.url}, Token: m.tokens[api.RoleViewer], HTTP: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}})
+	c := client.New(client.Config{Servers: []string{"http://127.0.0.1:1", sick.URL, m.url},
+		Token: m.tokens[api.RoleViewer], HTTP: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}})
 	for range 3 {
 		if _, err := c.Models(t.Context()); err != nil {
 			t.Fatal(err)

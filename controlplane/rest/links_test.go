@@ -36,15 +36,17 @@ func TestViewersGetNoLinksToTrainingData(t *testing.T) {
 	}
 	made := put(t, agent, attempt.Fence, "", map[string]string{"training_log.json": "{}", "metrics.json": "{}"})
 	train := sum([]byte("rows"))
-	reply, err := agent.RequestUploads(t.Context(), attempt.Fence, api.UploadRequest{Files: []api.UploadFile{{Name: "train.jsonl", Place: "processed", Size: 4, SHA256: train}}})
+	reply, err := agent.RequestUploads(t.Context(), attempt.Fence,
+		api.UploadRequest{Files: []api.UploadFile{{Name: "train.jsonl", Place: "processed", Size: 4, SHA256: train}}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := agent.Put(t.Context(), reply.Files[0], strings.NewReader("rows")); err != nil {
 		t.Fatal(err)
 	}
-	if err := agent.ReportAttempt(t.Context(), attempt.Fence, api.AttemptReport{State: api.AttemptSucceeded, Artifacts: append(made, reply.Files...),
-		Output: json.RawMessage(`{"evaluation":{"answers":[{"input":"a row"}],"loss":1.5}}`)}); err != nil {
+	if err := agent.ReportAttempt(t.Context(), attempt.Fence,
+		api.AttemptReport{State: api.AttemptSucceeded, Artifacts: append(made, reply.Files...),
+			Output: json.RawMessage(`{"evaluation":{"answers":[{"input":"a row"}],"loss":1.5}}`)}); err != nil {
 		t.Fatal(err)
 	}
 
@@ -72,7 +74,8 @@ func TestViewersGetNoLinksToTrainingData(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if output := string(shown.Stages[0].Output); strings.Contains(output, "a row") != (role != api.RoleViewer) || !strings.Contains(output, "1.5") {
+		if output := string(shown.Stages[0].Output); strings.Contains(output, "a row") != (role != api.RoleViewer) ||
+			!strings.Contains(output, "1.5") {
 			t.Errorf("%s: the output is shown as %s", role, output)
 		}
 		if links != readable {
@@ -114,10 +117,12 @@ func TestJobConfigsShowNoSecrets(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for _, path := range []string{"/api/v1/jobs", "/api/v1/jobs/" + job.ID, "/api/v1/jobs/" + job.ID + "/stages", "/api/v1/jobs/" + job.ID + "/dead-letters", "/api/v1/dead-letters"} {
+	for _, path := range []string{"/api/v1/jobs", "/api/v1/jobs/" + job.ID,
+		"/api/v1/jobs/" + job.ID + "/stages", "/api/v1/jobs/" + job.ID + "/dead-letters", "/api/v1/dead-letters"} {
 		var answer json.RawMessage
 		m.get(t, path, &answer)
-		if text := string(answer); strings.Contains(text, "s3cret") || path != "/api/v1/jobs" && !strings.Contains(text, "(hidden)") { // the list has no settings
+		if text := string(answer); strings.Contains(text, "s3cret") ||
+			path != "/api/v1/jobs" && !strings.Contains(text, "(hidden)") { // the list has no settings
 			t.Errorf("%s: %s", path, text)
 		}
 	}
@@ -132,7 +137,8 @@ func TestJobConfigsShowNoSecrets(t *testing.T) {
 	again := got.JobSpec
 	again.ID = ""
 	_, err = user.SubmitJob(t.Context(), again)
-	if fields := strings.Join(faults(t, err), " "); !strings.Contains(fields, "config.hf_token") || !strings.Contains(fields, "pipeline.stages[0].config.db_password") {
+	if fields := strings.Join(faults(t, err), " "); !strings.Contains(fields, "config.hf_token") ||
+		!strings.Contains(fields, "pipeline.stages[0].config.db_password") {
 		t.Errorf("a config with hidden secrets: names %q, %v", fields, err)
 	}
 }

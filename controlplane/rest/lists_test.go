@@ -41,7 +41,8 @@ func TestListsHavePagesOrdersAndFilters(t *testing.T) {
 	d := upload(t, user, "t.csv", "text,label\na,b\n")
 	submit := func(name, team string) api.JobDetail {
 		t.Helper()
-		job, err := user.SubmitJob(t.Context(), api.JobSpec{Name: name, DatasetID: d.ID, Pipeline: twoStages(), Labels: map[string]string{"team": team}})
+		job, err := user.SubmitJob(t.Context(),
+			api.JobSpec{Name: name, DatasetID: d.ID, Pipeline: twoStages(), Labels: map[string]string{"team": team}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -51,7 +51,8 @@ func (m *mesh) account(t *testing.T, r api.UserRequest) (api.User, api.Login) {
 func (m *mesh) login(t *testing.T, email string) api.Login {
 	t.Helper()
 	var in api.Login
-	if status := m.ask(t, "POST", "/api/v1/auth/login", "", api.LoginRequest{Email: email, Password: password}, &in); status != http.StatusCreated || in.Token == "" || in.RefreshToken == "" || in.ExpiresIn < 300 || in.ExpiresIn > 600 {
+	if status := m.ask(t, "POST", "/api/v1/auth/login", "", api.LoginRequest{Email: email, Password: password},
+		&in); status != http.StatusCreated || in.Token == "" || in.RefreshToken == "" || in.ExpiresIn < 300 || in.ExpiresIn > 600 {
 		t.Fatalf("login of %s: %d %+v", email, status, in)
 	}
 	return in
@@ -61,14 +62,16 @@ func TestALoginLastsUntilItIsEnded(t *testing.T) {
 	m := newMesh(t)
 	_, in := m.account(t, api.UserRequest{Email: annas, Name: "Anna"})
 	var who api.Session
-	if status := m.ask(t, "GET", "/api/v1/auth/session", in.Token, nil, &who); status != 200 || who.Name != "Anna" || who.Role != api.RoleUser || who.Email != annas {
+	if status := m.ask(t, "GET", "/api/v1/auth/session", in.Token, nil, &who); status != 200 ||
+		who.Name != "Anna" || who.Role != api.RoleUser || who.Email != annas {
 		t.Errorf("session: %d %+v", status, who)
 	}
 	if status := m.status(t, "GET", "/api/v1/jobs", in.RefreshToken, ""); status != http.StatusUnauthorized {
 		t.Errorf("a refresh token reads jobs: %d", status)
 	}
 	var next api.Login
-	if status := m.ask(t, "POST", "/api/v1/auth/refresh", "", api.Refresh{RefreshToken: in.RefreshToken}, &next); status != 201 || next.Token == "" || next.RefreshToken != "" {
+	if status := m.ask(t, "POST", "/api/v1/auth/refresh", "", api.Refresh{RefreshToken: in.RefreshToken}, &next); status != 201 ||
+		next.Token == "" || next.RefreshToken != "" {
 		t.Errorf("refresh: %d %+v", status, next)
 	}
 	if status := m.status(t, "GET", "/api/v1/jobs", next.Token, ""); status != 200 {
@@ -111,7 +114,8 @@ func TestForgedAccessTokensAreRefused(t *testing.T) {
 	_, other, _ := ed25519.GenerateKey(nil)
 	for name, token := range map[string]string{
 		"alg none": forge(jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType), "another key": forge(jwt.SigningMethodEdDSA, other),
-		"the public key as a secret": forge(jwt.SigningMethodHS256, []byte(keys.Keys[0].X)), "no signature": in.Token[:strings.LastIndexByte(in.Token, '.')+1],
+		"the public key as a secret": forge(jwt.SigningMethodHS256, []byte(keys.Keys[0].X)),
+		"no signature":               in.Token[:strings.LastIndexByte(in.Token, '.')+1],
 	} {
 		if status := m.status(t, "GET", "/api/v1/jobs", token, ""); status != http.StatusUnauthorized {
 			t.Errorf("%s: %d", name, status)
@@ -145,7 +149,8 @@ func TestATokenNeverExceedsItsUser(t *testing.T) {
 			}
 		}
 	}
-	if status := m.ask(t, "POST", "/api/v1/tokens", in.Token, api.TokenRequest{Role: api.RoleUser, Unlimited: true}, nil); status != http.StatusForbidden {
+	if status := m.ask(t, "POST", "/api/v1/tokens", in.Token,
+		api.TokenRequest{Role: api.RoleUser, Unlimited: true}, nil); status != http.StatusForbidden {
 		t.Errorf("a user creates a token without rate limits: %d", status)
 	}
 	var list struct{ Items []api.Token }
@@ -177,7 +182,8 @@ func TestGuessingIsSlowedDown(t *testing.T) {
 		t.Errorf("%d of 14 guesses were refused", refused)
 	}
 	var p api.Problem
-	if status := m.ask(t, "POST", "/api/v1/auth/login", "", api.LoginRequest{Email: "nobody@example.org", Password: "guess"}, &p); status != 401 || p.Detail != "the e-mail address or the password is wrong" {
+	if status := m.ask(t, "POST", "/api/v1/auth/login", "", api.LoginRequest{Email: "nobody@example.org", Password: "guess"},
+		&p); status != 401 || p.Detail != "the e-mail address or the password is wrong" {
 		t.Errorf("an unknown address: %d %+v", status, p)
 	}
 }
@@ -185,12 +191,14 @@ func TestGuessingIsSlowedDown(t *testing.T) {
 func TestAnInvitedAdminChoosesAPassword(t *testing.T) {
 	m := newMesh(t)
 	var made api.UserReply
-	if status := m.ask(t, "POST", "/api/v1/users", m.tokens[api.RoleAdmin], api.UserRequest{Admin: true}, &made); status != 201 || made.Invitation == nil {
+	if status := m.ask(t, "POST", "/api/v1/users", m.tokens[api.RoleAdmin], api.UserRequest{Admin: true}, &made); status != 201 ||
+		made.Invitation == nil {
 		t.Fatalf("invite: %d %+v", status, made)
 	}
 	code := made.Invitation.Code
 	var who api.InvitedUser
-	if status := m.ask(t, "POST", "/api/v1/auth/invitation", "", api.InvitationCode{Code: code}, &who); status != 200 || !who.Admin || who.Known {
+	if status := m.ask(t, "POST", "/api/v1/auth/invitation", "", api.InvitationCode{Code: code}, &who); status != 200 ||
+		!who.Admin || who.Known {
 		t.Errorf("who is invited: %d %+v", status, who)
 	}
 	b := &browser{m: m, origin: m.url}
@@ -205,7 +213,8 @@ func TestAnInvitedAdminChoosesAPassword(t *testing.T) {
 	}
 	accept := `{"code":"` + code + `","email":"anna@example.org","name":"Anna","password":"` + password + `"}`
 	var in api.Session
-	if resp := b.do(t, "POST", "/api/v1/auth/invitation/accept", accept, &in); resp.StatusCode != 201 || in.Role != api.RoleAdmin || in.Name != "Anna" {
+	if resp := b.do(t, "POST", "/api/v1/auth/invitation/accept", accept, &in); resp.StatusCode != 201 ||
+		in.Role != api.RoleAdmin || in.Name != "Anna" {
 		t.Fatalf("accept: %s %+v", resp.Status, in)
 	}
 	if resp := b.do(t, "GET", "/api/v1/users", "", nil); resp.StatusCode != 200 {
@@ -215,7 +224,8 @@ func TestAnInvitedAdminChoosesAPassword(t *testing.T) {
 		t.Errorf("the invitation works twice: %s", resp.Status)
 	}
 	again := &browser{m: m, origin: m.url}
-	if resp := again.do(t, "POST", "/api/v1/auth/session", `{"email":"anna@example.org","password":"`+password+`"}`, &in); resp.StatusCode != 201 || again.cookie == nil {
+	if resp := again.do(t, "POST", "/api/v1/auth/session",
+		`{"email":"anna@example.org","password":"`+password+`"}`, &in); resp.StatusCode != 201 || again.cookie == nil {
 		t.Errorf("sign in with the password: %s", resp.Status)
 	}
 }

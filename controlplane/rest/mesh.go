@@ -66,7 +66,8 @@ func (s *Server) changeNode(ctx context.Context, in *changeNodeIn) (*one[api.Nod
 		commands = append(commands, state.SetDrain{NodeID: in.ID, Drain: *in.Body.Drain})
 	}
 	if in.Body.Workspaces != nil {
-		commands = append(commands, state.SetNodeWorkspaces{NodeID: in.ID, Workspaces: slices.Compact(slices.Sorted(slices.Values(*in.Body.Workspaces)))})
+		commands = append(commands,
+			state.SetNodeWorkspaces{NodeID: in.ID, Workspaces: slices.Compact(slices.Sorted(slices.Values(*in.Body.Workspaces)))})
 	}
 	for i, c := range commands {
 		if i == 0 { // the first change makes the ETag old
@@ -116,7 +117,8 @@ func (s *Server) readyz(ctx context.Context, _ *struct{}) (*one[health], error) 
 			return nil, err
 		}
 		if s.Prepared != nil && !s.Prepared() {
-			return nil, problem.New(http.StatusServiceUnavailable, api.ProblemNotReady, "the mesh is still starting: some base models are not in the object store yet")
+			return nil, problem.New(http.StatusServiceUnavailable, api.ProblemNotReady,
+				"the mesh is still starting: some base models are not in the object store yet")
 		}
 	}
 	return &one[health]{health{Status: "ready", Leader: s.Raft.IsLeader(), Index: s.view(ctx).Index()}}, nil

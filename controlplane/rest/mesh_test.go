@@ -66,7 +66,8 @@ func newMesh(t testing.TB, change ...func(*rest.Config)) *mesh {
 	}
 	m.url = "http://" + listener.Addr().String()
 	m.node, err = consensus.Open(consensus.Config{
-		ID: "s1", Dir: filepath.Join(dir, "raft"), Bind: "127.0.0.1:0", HTTPAddress: m.url, Bootstrap: true, MinFreeBytes: 1, HeartbeatTimeout: 50 * time.Millisecond,
+		ID: "s1", Dir: filepath.Join(dir, "raft"), Bind: "127.0.0.1:0", HTTPAddress: m.url,
+		Bootstrap: true, MinFreeBytes: 1, HeartbeatTimeout: 50 * time.Millisecond,
 		Fatal: func(err error) { t.Errorf("consensus: %v", err) },
 	})
 	if err != nil {
@@ -79,7 +80,8 @@ func newMesh(t testing.TB, change ...func(*rest.Config)) *mesh {
 	}
 	t.Cleanup(func() { _ = disk.Close() })
 	m.events = disk
-	d := dispatch.New(dispatch.Config{Raft: m.node, Store: m.node.Store(), Events: events.Projection{Log: disk}, Publisher: m.store, Remover: garbage.Remover{Objects: m.store, ForgetEvents: disk.Remove}, BackoffBase: 10 * time.Millisecond})
+	d := dispatch.New(dispatch.Config{Raft: m.node, Store: m.node.Store(), Events: events.Projection{Log: disk},
+		Publisher: m.store, Remover: garbage.Remover{Objects: m.store, ForgetEvents: disk.Remove}, BackoffBase: 10 * time.Millisecond})
 	life, stop := context.WithCancel(context.Background())
 	led := make(chan struct{})
 	go func() {
@@ -89,9 +91,11 @@ func newMesh(t testing.TB, change ...func(*rest.Config)) *mesh {
 	t.Cleanup(func() { stop(); <-led })
 	config := rest.Config{
 		Raft: m.node, Store: m.node.Store(), Snapshots: m.node, Dispatch: d, Events: disk, Objects: m.store,
-		Garbage: &garbage.Collector{Raft: m.node, Store: m.node.Store(), Objects: m.store, ModelAge: time.Hour, Clock: func() time.Time { return time.Now().Add(m.skew) }, Log: slog.New(slog.DiscardHandler)},
+		Garbage: &garbage.Collector{Raft: m.node, Store: m.node.Store(), Objects: m.store, ModelAge: time.Hour,
+			Clock: func() time.Time { return time.Now().Add(m.skew) }, Log: slog.New(slog.DiscardHandler)},
 		Backups: &backup.Keeper{Config: backup.Config{
-			Raft: m.node, Store: m.node.Store(), Objects: m.store, Key: func() ([]byte, error) { return []byte("key"), nil }, Dir: filepath.Join(dir, "backup.tmp"),
+			Raft: m.node, Store: m.node.Store(), Objects: m.store,
+			Key: func() ([]byte, error) { return []byte("key"), nil }, Dir: filepath.Join(dir, "backup.tmp"),
 			Failed: func() {}, Clock: time.Now, Log: slog.New(slog.DiscardHandler),
 		}},
 		DefaultModel: modelName, Version: api.Version{Version: "test", Protocol: api.ProtocolVersion},
@@ -176,7 +180,8 @@ func (m *mesh) clientWith(role api.Role, t http.RoundTripper) *client.Client {
 func (m *mesh) raw(t testing.TB) *minio.Client {
 	t.Helper()
 	c := m.s3.Config()
-	raw, err := minio.New(c.Endpoint, &minio.Options{Creds: credentials.NewStaticV4(c.AccessKey, c.SecretKey, ""), Region: "us-east-1", Transport: &http.Transport{DisableKeepAlives: true}})
+	raw, err := minio.New(c.Endpoint, &minio.Options{Creds: credentials.NewStaticV4(c.AccessKey, c.SecretKey, ""),
+		Region: "us-east-1", Transport: &http.Transport{DisableKeepAlives: true}})
 	if err != nil {
 		t.Fatal(err)
 	}

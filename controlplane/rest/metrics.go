@@ -40,7 +40,8 @@ func newMetrics(r *prometheus.Registry, v api.Version, events *metrics.Events, s
 			Name: "api_request_duration_seconds", Help: "Response time of requests, without streams, long polls and uploads.",
 			Buckets: []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10},
 		}, []string{"endpoint", "method"}),
-		wrongTokens: prometheus.NewCounter(prometheus.CounterOpts{Name: "api_wrong_tokens_total", Help: "Requests with a token that is not valid."}),
+		wrongTokens: prometheus.NewCounter(prometheus.CounterOpts{Name: "api_wrong_tokens_total",
+			Help: "Requests with a token that is not valid."}),
 	}
 	open := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "api_event_streams", Help: "Open event streams."},
 		func() float64 { return float64(streams()) })

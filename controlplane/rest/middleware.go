@@ -30,7 +30,8 @@ const bodyTime = 30 * time.Second
 
 // streamed reports whether a route reads its body as a stream.
 func streamed(pattern string) bool {
-	return pattern == "POST /api/v1/datasets" || pattern == "POST /agent/v1/attempts/{fence}/requests/{id}" || pattern == "POST /api/v1/snapshot/restore"
+	return pattern == "POST /api/v1/datasets" || pattern == "POST /agent/v1/attempts/{fence}/requests/{id}" ||
+		pattern == "POST /api/v1/snapshot/restore"
 }
 
 func bodyLimit(pattern string) int64 {
@@ -121,7 +122,8 @@ func (s *Server) notFound(mux *http.ServeMux) http.Handler {
 		mux.ServeHTTP(&found, r)
 		if found.status == http.StatusMethodNotAllowed {
 			w.Header().Set("Allow", found.Header().Get("Allow"))
-			writeProblem(w, r, &problem.New(found.status, api.ProblemMethod, "%s is not allowed here; allowed: %s", r.Method, found.Header().Get("Allow")).Problem)
+			writeProblem(w, r,
+				&problem.New(found.status, api.ProblemMethod, "%s is not allowed here; allowed: %s", r.Method, found.Header().Get("Allow")).Problem)
 			return
 		}
 		if r.URL.Path == "/v1" || strings.HasPrefix(r.URL.Path, "/v1/") {
@@ -133,7 +135,8 @@ func (s *Server) notFound(mux *http.ServeMux) http.Handler {
 		if !versioned(r.URL.Path) && s.ui.Serve(w, r) {
 			return
 		}
-		writeProblem(w, r, &problem.New(http.StatusNotFound, api.ProblemNotFound, "%s does not exist; see /docs for all routes", r.URL.Path).Problem)
+		writeProblem(w, r,
+			&problem.New(http.StatusNotFound, api.ProblemNotFound, "%s does not exist; see /docs for all routes", r.URL.Path).Problem)
 	})
 }
 

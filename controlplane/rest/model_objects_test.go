@@ -13,7 +13,8 @@ import (
 // are not.
 func TestFilesInTheBucketAreListed(t *testing.T) {
 	m := newMesh(t)
-	for key, data := range map[string]string{"base/mine/config.json": "{}", "base/mine/model.safetensors": "weights", "base/mine/0123456789ab/config.json": "imported", "base/mine2/config.json": "other"} {
+	for key, data := range map[string]string{"base/mine/config.json": "{}", "base/mine/model.safetensors": "weights",
+		"base/mine/0123456789ab/config.json": "imported", "base/mine2/config.json": "other"} {
 		if _, err := m.store.PutBytes(t.Context(), api.BucketModels, key, []byte(data)); err != nil {
 			t.Fatal(err)
 		}
@@ -29,11 +30,13 @@ func TestFilesInTheBucketAreListed(t *testing.T) {
 		}
 		data, err := io.ReadAll(res.Body)
 		res.Body.Close()
-		if want := map[string]string{"config.json": "{}", "model.safetensors": "weights"}[f.Name]; err != nil || string(data) != want || f.Size != int64(len(want)) {
+		if want := map[string]string{"config.json": "{}", "model.safetensors": "weights"}[f.Name]; err != nil ||
+			string(data) != want || f.Size != int64(len(want)) {
 			t.Errorf("%+v holds %q, %v", f, data, err)
 		}
 	}
-	if _, err := m.client(api.RoleUser).ModelObjects(t.Context(), "none"); err == nil || !strings.Contains(err.Error(), "there is no file directly under") {
+	if _, err := m.client(api.RoleUser).ModelObjects(t.Context(), "none"); err == nil ||
+		!strings.Contains(err.Error(), "there is no file directly under") {
 		t.Errorf("%v", err)
 	}
 	if _, err := m.client(api.RoleViewer).ModelObjects(t.Context(), "mine"); err == nil {

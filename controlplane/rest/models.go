@@ -115,7 +115,8 @@ func (s *Server) listModelObjects(ctx context.Context, in *modelObjectsIn) (*one
 		return nil, err
 	}
 	if len(files) == 0 {
-		return nil, problem.New(http.StatusNotFound, api.ProblemNotFound, "there is no file directly under %s/%s", api.BucketModels, artifacts.ModelPrefix(in.Name)).
+		return nil, problem.New(http.StatusNotFound, api.ProblemNotFound, "there is no file directly under %s/%s",
+			api.BucketModels, artifacts.ModelPrefix(in.Name)).
 			WithHint("copy the model's files there with an S3 client")
 	}
 	for i, f := range files {

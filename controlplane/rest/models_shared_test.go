@@ -96,7 +96,8 @@ func TestTheSameBytesAreStoredOnce(t *testing.T) {
 	user := m.client(api.RoleUser)
 	files := namesake(t)
 	first, sent := bringing(t, user, "first", files)
-	if !slices.Contains(sent, "model.safetensors") || !slices.Contains(sent, "config.json") || slices.Contains(sent, "tokenizer.json") { // the default model has the same tokenizer.json
+	if !slices.Contains(sent, "model.safetensors") || !slices.Contains(sent, "config.json") ||
+		slices.Contains(sent, "tokenizer.json") { // the default model has the same tokenizer.json
 		t.Errorf("%v were sent", sent)
 	}
 	second, sent := bringing(t, user, "second", files)
@@ -112,7 +113,8 @@ func TestTheSameBytesAreStoredOnce(t *testing.T) {
 		t.Errorf("the weights are stored %d times", n)
 	}
 	// Replacing the files of one name does not affect other models.
-	if _, err := register(t.Context(), m.client(api.RoleAdmin), "first", api.ModelManifest{Architecture: "x", Files: list(files), Replace: true}, files); err != nil {
+	if _, err := register(t.Context(), m.client(api.RoleAdmin), "first",
+		api.ModelManifest{Architecture: "x", Files: list(files), Replace: true}, files); err != nil {
 		t.Fatal(err)
 	}
 	if err := m.store.VerifyContent(t.Context(), second.Files); err != nil {
@@ -153,7 +155,8 @@ func inManyParts(name string) (content map[string][]byte, files []api.ModelFile)
 }
 
 // bringInParts imports a model. It calls moved with the number of bytes sent of its weights.
-func bringInParts(ctx context.Context, c *client.Client, name string, content map[string][]byte, files []api.ModelFile, moved func(int64)) error {
+func bringInParts(ctx context.Context, c *client.Client, name string,
+	content map[string][]byte, files []api.ModelFile, moved func(int64)) error {
 	places, err := c.RequestModelUploads(ctx, name, files)
 	for _, p := range places {
 		hear := func(int64) {}
@@ -299,7 +302,8 @@ func TestPartsWithWrongContentAreRefused(t *testing.T) {
 	announced.Parts = cut.List()
 	for _, p := range m.multipart(t, "mine", api.MultipartLinks, announced).Parts {
 		at := int64(p.Number-1) * transfer.PartSize(0)
-		if err := user.Put(t.Context(), api.Artifact{Size: p.Size, SHA256: p.SHA256, URL: p.URL}, bytes.NewReader(other[at:at+p.Size])); err != nil {
+		if err := user.Put(t.Context(), api.Artifact{Size: p.Size, SHA256: p.SHA256, URL: p.URL},
+			bytes.NewReader(other[at:at+p.Size])); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -365,13 +369,15 @@ func TestClientsShareTheUploadOfAFile(t *testing.T) {
 	}
 	first := begin("mine", "")
 	part := api.UploadPart{Number: 1, Size: transfer.PartSize(0), SHA256: sum(content["model.safetensors"][:transfer.PartSize(0)])}
-	linked := m.multipart(t, "mine", api.MultipartLinks, api.ModelMultipart{Files: files, File: "model.safetensors", UploadID: first.UploadID, Parts: []api.UploadPart{part}})
+	linked := m.multipart(t, "mine", api.MultipartLinks,
+		api.ModelMultipart{Files: files, File: "model.safetensors", UploadID: first.UploadID, Parts: []api.UploadPart{part}})
 	to := api.Artifact{Size: part.Size, SHA256: part.SHA256, URL: linked.Parts[0].URL}
 	if err := m.client(api.RoleUser).Put(t.Context(), to, bytes.NewReader(content["model.safetensors"][:part.Size])); err != nil {
 		t.Fatal(err)
 	}
 	// Registering the model too early does not abort the upload either.
-	if _, err := m.client(api.RoleUser).CreateModel(t.Context(), "early", api.ModelManifest{Architecture: "x", Files: files}); refusal(t, err).Type != api.ProblemNotStored {
+	if _, err := m.client(api.RoleUser).CreateModel(t.Context(), "early",
+		api.ModelManifest{Architecture: "x", Files: files}); refusal(t, err).Type != api.ProblemNotStored {
 		t.Errorf("a model without its weights: %v", err)
 	}
 	for _, id := range []string{"", first.UploadID, "one-that-is-gone"} {

@@ -59,7 +59,8 @@ func send(t *testing.T, c *client.Client, name string, announced []api.ModelFile
 }
 
 // register proves that the client has the files of a model and registers it.
-func register[T string | []byte](ctx context.Context, c *client.Client, name string, m api.ModelManifest, files map[string]T) (api.Model, error) {
+func register[T string | []byte](ctx context.Context, c *client.Client,
+	name string, m api.ModelManifest, files map[string]T) (api.Model, error) {
 	for try := 1; ; try++ {
 		if err := c.ProveModel(ctx, name, &m, opening(files)); err != nil {
 			return api.Model{}, err
@@ -110,11 +111,13 @@ func TestAModelIsUploadedAndUsed(t *testing.T) {
 	if _, err := user.Model(t.Context(), "mine"); refusal(t, err).Status != http.StatusNotFound {
 		t.Errorf("before it is made known: %v", err)
 	}
-	made, err := register(t.Context(), user, "mine", api.ModelManifest{Architecture: "LlamaForCausalLM", Parameters: 7, License: "mit", Source: fromHub, Files: announced}, files)
+	made, err := register(t.Context(), user, "mine",
+		api.ModelManifest{Architecture: "LlamaForCausalLM", Parameters: 7, License: "mit", Source: fromHub, Files: announced}, files)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if made.Name != "mine" || made.Architecture != "LlamaForCausalLM" || made.Parameters != 7 || made.License != "mit" || made.Source != fromHub || made.CreatedAt.IsZero() || made.Index == 0 ||
+	if made.Name != "mine" || made.Architecture != "LlamaForCausalLM" || made.Parameters != 7 ||
+		made.License != "mit" || made.Source != fromHub || made.CreatedAt.IsZero() || made.Index == 0 ||
 		made.SHA256 != api.ModelSHA256(announced) || len(made.Files) != len(files) {
 		t.Errorf("%+v", made)
 	}
@@ -173,7 +176,8 @@ func TestReplacingAModelIsForAdmins(t *testing.T) {
 	}
 	send(t, user, "mine", list(second), second)
 	d := upload(t, user, "rows.csv", "text,label\na,b\n")
-	if _, err := user.SubmitJob(t.Context(), api.JobSpec{DatasetID: d.ID, Pipeline: twoStages(), Config: []byte(`{"model":"mine"}`)}); err != nil {
+	if _, err := user.SubmitJob(t.Context(),
+		api.JobSpec{DatasetID: d.ID, Pipeline: twoStages(), Config: []byte(`{"model":"mine"}`)}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := user.CreateModel(t.Context(), "mine", manifest(second, false)); refusal(t, err).Status != http.StatusConflict {
@@ -230,7 +234,8 @@ func TestAModelWithMissingOrWrongFilesIsRefused(t *testing.T) {
 		}
 		manifest := api.ModelManifest{Architecture: "LlamaForCausalLM", Files: announced}
 		_, err := user.CreateModel(t.Context(), name, manifest)
-		if p := refusal(t, err); p.Status != http.StatusUnprocessableEntity || len(p.Errors) != 1 || p.Errors[0].Field != field || p.Type != api.ProblemNotStored {
+		if p := refusal(t, err); p.Status != http.StatusUnprocessableEntity ||
+			len(p.Errors) != 1 || p.Errors[0].Field != field || p.Type != api.ProblemNotStored {
 			t.Errorf("%s: %v %+v, want a fault of %s", what, err, p.Errors, field)
 		}
 		if _, err := user.Model(t.Context(), name); refusal(t, err).Status != http.StatusNotFound {
@@ -269,7 +274,8 @@ func TestInvalidModelManifestsAreExplained(t *testing.T) {
 		spoil(&manifest)
 		_, err := user.CreateModel(t.Context(), "mine", manifest)
 		field, _, _ := strings.Cut(want, " ")
-		if p := refusal(t, err); p.Status != http.StatusUnprocessableEntity || !slices.ContainsFunc(p.Errors, func(e api.FieldError) bool { return e.Field == field }) {
+		if p := refusal(t, err); p.Status != http.StatusUnprocessableEntity ||
+			!slices.ContainsFunc(p.Errors, func(e api.FieldError) bool { return e.Field == field }) {
 			t.Errorf("%s: %v %+v", want, err, p.Errors)
 		}
 	}
@@ -281,7 +287,8 @@ func TestInvalidModelManifestsAreExplained(t *testing.T) {
 	}
 	var body bytes.Buffer
 	body.WriteString(`{"files":[{"name":"a","size":"large"}]}`)
-	if status := m.status(t, http.MethodPut, "/api/v1/models/mine", m.tokens[api.RoleUser], body.String()); status != http.StatusUnprocessableEntity {
+	if status := m.status(t, http.MethodPut, "/api/v1/models/mine",
+		m.tokens[api.RoleUser], body.String()); status != http.StatusUnprocessableEntity {
 		t.Errorf("a size that is no number: %d", status)
 	}
 }

@@ -52,10 +52,12 @@ func TestALargeFileOfAnAttemptIsUploadedInParts(t *testing.T) {
 	if _, err := agent.Multipart(t.Context(), a.Fence, api.MultipartComplete, req); !notStored(err) {
 		t.Errorf("completed without its parts: %v", err)
 	}
-	if err := agent.ReportAttempt(t.Context(), a.Fence, api.AttemptReport{State: api.AttemptSucceeded, Artifacts: []api.Artifact{up.File}}); !notStored(err) {
+	if err := agent.ReportAttempt(t.Context(), a.Fence,
+		api.AttemptReport{State: api.AttemptSucceeded, Artifacts: []api.Artifact{up.File}}); !notStored(err) {
 		t.Errorf("reported before it is stored: %v", err)
 	}
-	parts := []api.UploadPart{{Number: 1, Size: each, SHA256: sum(data[:each])}, {Number: 2, Size: int64(len(data)) - each, SHA256: sum(data[each:])}}
+	parts := []api.UploadPart{{Number: 1, Size: each, SHA256: sum(data[:each])},
+		{Number: 2, Size: int64(len(data)) - each, SHA256: sum(data[each:])}}
 	req.Parts = parts
 	for i, p := range do(api.MultipartLinks, req).Parts {
 		at := int64(i) * each
@@ -75,7 +77,8 @@ func TestALargeFileOfAnAttemptIsUploadedInParts(t *testing.T) {
 	if got := do(api.MultipartBegin, req); !got.Done {
 		t.Errorf("begun again: %+v", got)
 	}
-	if err := agent.ReportAttempt(t.Context(), a.Fence, api.AttemptReport{State: api.AttemptSucceeded, Artifacts: []api.Artifact{up.File}}); err != nil {
+	if err := agent.ReportAttempt(t.Context(), a.Fence,
+		api.AttemptReport{State: api.AttemptSucceeded, Artifacts: []api.Artifact{up.File}}); err != nil {
 		t.Error(err)
 	}
 	if _, err := agent.Multipart(t.Context(), a.Fence, api.MultipartBegin, req); !isStale(err) {
@@ -101,7 +104,8 @@ func TestALargeModelIsUploadedInParts(t *testing.T) {
 		if p.Name == "model.safetensors" {
 			p.URL = "" // as for a file that is too large for one PUT
 		}
-		if err := user.SendModelFile(t.Context(), "large", files, p, bytes.NewReader(content[p.Name]), func(n int64) { moved.Add(n) }); err != nil {
+		if err := user.SendModelFile(t.Context(), "large", files, p,
+			bytes.NewReader(content[p.Name]), func(n int64) { moved.Add(n) }); err != nil {
 			t.Fatal(err)
 		}
 		if moved.Load() != p.Size {

@@ -137,7 +137,8 @@ func TestRefusedEnrollmentsWriteNothingToTheLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := m.node.Store().Index()
-	for what, token := range map[string]string{"no token": "", "an invented token": "tm_invented", "a used token": used, "a user's token": m.tokens[api.RoleUser]} {
+	for what, token := range map[string]string{"no token": "", "an invented token": "tm_invented",
+		"a used token": used, "a user's token": m.tokens[api.RoleUser]} {
 		if _, err := newMachine(t).enrol(t, m, token, "ws"); status(err) != http.StatusUnauthorized {
 			t.Errorf("%s: %v", what, err)
 		}

@@ -19,11 +19,13 @@ func planned(t *testing.T, memory int64) *mesh {
 		t.Fatal(err)
 	}
 	a.Name = "config.json"
-	if _, err := m.node.Apply(t.Context(), state.CreateModel{Model: api.Model{Name: "billion", Architecture: "LlamaForCausalLM", SHA256: "of the test", Files: []api.Artifact{a}}}); err != nil {
+	if _, err := m.node.Apply(t.Context(), state.CreateModel{Model: api.Model{Name: "billion",
+		Architecture: "LlamaForCausalLM", SHA256: "of the test", Files: []api.Artifact{a}}}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := m.node.Apply(t.Context(), state.UpsertNode{Node: api.Node{ID: "n-plan", Name: "box", Digest: "d", Capability: api.Capability{
-		CPU: api.CPU{Cores: 4, Features: []string{"avx2"}}, MemoryBytes: memory, Engines: []api.Engine{{Name: "native", Available: true}}}}}); err != nil {
+		CPU: api.CPU{Cores: 4, Features: []string{"avx2"}}, MemoryBytes: memory,
+		Engines: []api.Engine{{Name: "native", Available: true}}}}}); err != nil {
 		t.Fatal(err)
 	}
 	return m
@@ -32,7 +34,8 @@ func planned(t *testing.T, memory int64) *mesh {
 func TestAPlanSaysWhatAJobWouldDo(t *testing.T) {
 	m := planned(t, 8<<30)
 	c := m.client(api.RoleUser)
-	p, err := c.PlanJob(t.Context(), api.PlanRequest{JobSpec: api.JobSpec{Config: json.RawMessage(`{"model":"billion","preprocessing":{"max_length":64}}`)}})
+	p, err := c.PlanJob(t.Context(),
+		api.PlanRequest{JobSpec: api.JobSpec{Config: json.RawMessage(`{"model":"billion","preprocessing":{"max_length":64}}`)}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +49,8 @@ func TestAPlanSaysWhatAJobWouldDo(t *testing.T) {
 			t.Errorf("%s has no reason", s.Field)
 		}
 	}
-	for field, want := range map[string]string{"training.batch_size": "8", "training.base_precision": "bf16", "training.learning_rate": "0.0002"} {
+	for field, want := range map[string]string{"training.batch_size": "8",
+		"training.base_precision": "bf16", "training.learning_rate": "0.0002"} {
 		if got[field] != want {
 			t.Errorf("%s is %q, want %q", field, got[field], want)
 		}
@@ -64,7 +68,8 @@ func TestASubmitReservesItsMemoryOrIsRefused(t *testing.T) {
 	m := planned(t, 8<<30)
 	c := m.client(api.RoleUser)
 	d := upload(t, c, "t.csv", "text,label\na,b\n")
-	j, err := c.SubmitJob(t.Context(), api.JobSpec{DatasetID: d.ID, Config: json.RawMessage(`{"model":"billion","preprocessing":{"max_length":64}}`)})
+	j, err := c.SubmitJob(t.Context(),
+		api.JobSpec{DatasetID: d.ID, Config: json.RawMessage(`{"model":"billion","preprocessing":{"max_length":64}}`)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -39,7 +39,8 @@ func TestAClusterCanRedactPersonalDataInEveryJob(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c, err := contract.ParseConfig(job.Config, true); err != nil || c.Preprocessing.PII != "redact" || c.Preprocessing.PIIReason != contract.RedactionPolicy {
+	if c, err := contract.ParseConfig(job.Config, true); err != nil ||
+		c.Preprocessing.PII != "redact" || c.Preprocessing.PIIReason != contract.RedactionPolicy {
 		t.Errorf("%s, %v", job.Config, err)
 	}
 	for _, s := range job.Stages {
@@ -48,7 +49,8 @@ func TestAClusterCanRedactPersonalDataInEveryJob(t *testing.T) {
 		}
 	}
 	spec.Config = json.RawMessage(`{"model":"billion","preprocessing":{"pii":"keep"}}`)
-	if _, err := user.SubmitJob(t.Context(), spec); err == nil || !strings.Contains(err.Error(), "config.preprocessing.pii: is keep, but "+contract.RedactionPolicy) {
+	if _, err := user.SubmitJob(t.Context(), spec); err == nil ||
+		!strings.Contains(err.Error(), "config.preprocessing.pii: is keep, but "+contract.RedactionPolicy) {
 		t.Errorf("a job that keeps personal data: %v", err)
 	}
 }

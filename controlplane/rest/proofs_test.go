@@ -26,7 +26,8 @@ func TestKnowingTheHashesOfAModelIsNotEnoughToHaveIt(t *testing.T) {
 		guess[name] = strings.Repeat("?", len(data))
 	}
 	_, err = register(t.Context(), thief, "mine", stolen, guess)
-	if p := refusal(t, err); p.Status != http.StatusUnprocessableEntity || len(p.Errors) != 1 || !strings.HasSuffix(p.Errors[0].Field, ".sha256") {
+	if p := refusal(t, err); p.Status != http.StatusUnprocessableEntity ||
+		len(p.Errors) != 1 || !strings.HasSuffix(p.Errors[0].Field, ".sha256") {
 		t.Errorf("with other bytes: %v", err)
 	}
 	proved := stolen

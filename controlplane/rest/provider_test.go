@@ -14,7 +14,8 @@ func withProvider(t *testing.T, m *mesh, people map[string]*openidtest.Person, r
 	t.Helper()
 	p := openidtest.Start(t, m.url+"/sign-in", people)
 	var set api.Provider
-	if status := m.ask(t, "PUT", "/api/v1/auth/provider", m.tokens[api.RoleAdmin], p.Settings(rules...), &set); status != 200 || set.ClientSecret != "" || set.ClientID == "" {
+	if status := m.ask(t, "PUT", "/api/v1/auth/provider", m.tokens[api.RoleAdmin], p.Settings(rules...), &set); status != 200 ||
+		set.ClientSecret != "" || set.ClientID == "" {
 		t.Fatalf("set the provider: %d %+v", status, set)
 	}
 	return p
@@ -42,11 +43,13 @@ func TestAnAddressGivesNobodyTheAccountOfSomebodyElse(t *testing.T) {
 	people := map[string]*openidtest.Person{"mallory": {Name: "Mallory", Email: annas}, "anna": {Name: "Anna", Email: annas, Verified: true}}
 	p := withProvider(t, m, people, api.GroupRule{Group: api.EveryGroup, Workspace: "default", Role: api.MemberViewer})
 	b, who := &browser{m: m, origin: m.url}, api.Session{}
-	if resp := b.do(t, "POST", "/api/v1/auth/session", `{"provider":`+answer(t, b, p, "mallory")+`}`, &who); resp.StatusCode != 201 || who.UserID == anna.ID || who.Email != "" || who.Role != api.RoleViewer {
+	if resp := b.do(t, "POST", "/api/v1/auth/session", `{"provider":`+answer(t, b, p, "mallory")+`}`, &who); resp.StatusCode != 201 ||
+		who.UserID == anna.ID || who.Email != "" || who.Role != api.RoleViewer {
 		t.Errorf("an unverified address: %s %+v", resp.Status, who)
 	}
 	b = &browser{m: m, origin: m.url}
-	if resp := b.do(t, "POST", "/api/v1/auth/session", `{"provider":`+answer(t, b, p, "anna")+`}`, nil); resp.StatusCode != http.StatusConflict {
+	if resp := b.do(t, "POST", "/api/v1/auth/session",
+		`{"provider":`+answer(t, b, p, "anna")+`}`, nil); resp.StatusCode != http.StatusConflict {
 		t.Errorf("a verified address: %s", resp.Status)
 	}
 	// The owner of the account connects it.
@@ -57,7 +60,8 @@ func TestAnAddressGivesNobodyTheAccountOfSomebodyElse(t *testing.T) {
 		t.Fatalf("connect: %s", resp.Status)
 	}
 	b = &browser{m: m, origin: m.url}
-	if resp := b.do(t, "POST", "/api/v1/auth/session", `{"provider":`+answer(t, b, p, "anna")+`}`, &who); resp.StatusCode != 201 || who.UserID != anna.ID {
+	if resp := b.do(t, "POST", "/api/v1/auth/session", `{"provider":`+answer(t, b, p, "anna")+`}`, &who); resp.StatusCode != 201 ||
+		who.UserID != anna.ID {
 		t.Errorf("the connected account: %s %+v", resp.Status, who)
 	}
 }

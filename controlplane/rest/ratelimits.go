@@ -61,7 +61,8 @@ func (s *Server) byServer(r *http.Request) bool {
 	if mark == "" {
 		return false
 	}
-	return r.TLS != nil && len(r.TLS.VerifiedChains) > 0 || s.ForwardKey != "" && subtle.ConstantTimeCompare([]byte(mark), []byte(s.ForwardKey)) == 1
+	return r.TLS != nil && len(r.TLS.VerifiedChains) > 0 ||
+		s.ForwardKey != "" && subtle.ConstantTimeCompare([]byte(mark), []byte(s.ForwardKey)) == 1
 }
 
 // byPeer reports whether a request is one of another server's own.

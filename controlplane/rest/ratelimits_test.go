@@ -15,7 +15,8 @@ import (
 // limited returns a mesh whose users may send 20 requests and submit 2 jobs a minute.
 func limited(t *testing.T) *mesh {
 	m := newMesh(t, func(c *rest.Config) { c.RateLimits = true })
-	if _, err := m.node.Apply(t.Context(), state.SetClusterSettings{Settings: api.ClusterSettings{RateLimits: api.RateLimits{Requests: 20, Jobs: 2}}}); err != nil {
+	if _, err := m.node.Apply(t.Context(),
+		state.SetClusterSettings{Settings: api.ClusterSettings{RateLimits: api.RateLimits{Requests: 20, Jobs: 2}}}); err != nil {
 		t.Fatal(err)
 	}
 	return m
@@ -89,10 +90,12 @@ func TestJobSubmissionsAndAIRequestsHaveStricterLimits(t *testing.T) {
 // The client must wait as long as the server says, and then succeed.
 func TestTheClientWaitsForItsRateLimit(t *testing.T) {
 	m := newMesh(t, func(c *rest.Config) { c.RateLimits = true })
-	if _, err := m.node.Apply(t.Context(), state.SetClusterSettings{Settings: api.ClusterSettings{RateLimits: api.RateLimits{Requests: 30}}}); err != nil {
+	if _, err := m.node.Apply(t.Context(),
+		state.SetClusterSettings{Settings: api.ClusterSettings{RateLimits: api.RateLimits{Requests: 30}}}); err != nil {
 		t.Fatal(err)
 	}
-	c := client.New(client.Config{Servers: []string{m.url}, Token: m.tokens[api.RoleUser], HTTP: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}})
+	c := client.New(client.Config{Servers: []string{m.url}, Token: m.tokens[api.RoleUser],
+		HTTP: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}})
 	start := time.Now()
 	for i := range 32 {
 		if _, err := c.Jobs(t.Context()); err != nil {

@@ -64,7 +64,8 @@ func abortIfBroken(err error) error {
 
 func describeRelayResponse(o *huma.Operation) {
 	text := &huma.Schema{Type: "string"}
-	o.Parameters = []*huma.Param{{Name: "fence", In: "path", Required: true, Schema: text}, {Name: "id", In: "path", Required: true, Schema: text},
+	o.Parameters = []*huma.Param{{Name: "fence", In: "path", Required: true, Schema: text},
+		{Name: "id", In: "path", Required: true, Schema: text},
 		{Name: api.ServingStatusHeader, In: "header", Required: true, Description: "HTTP status of the response", Schema: text}}
 	o.RequestBody = &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{"application/octet-stream": {}}}
 	o.Responses = map[string]*huma.Response{"204": {Description: "The client has the response"}}

@@ -32,7 +32,8 @@ var ownAnswers = []string{
 	"GET /api/v1/dead-letters", "GET /api/v1/failures", "GET /api/v1/comparisons",
 	"GET /api/v1/nodes", "GET /api/v1/nodes/{id}", "GET /api/v1/nodes/{id}/attempts",
 	"GET /api/v1/models", "GET /api/v1/models/{name}", "GET /api/v1/models/{name}/files",
-	"GET /api/v1/settings", "GET /api/v1/cluster/settings", "GET /api/v1/sd/prometheus", "GET /api/v1/workspaces", "GET /api/v1/workspaces/{name}",
+	"GET /api/v1/settings", "GET /api/v1/cluster/settings", "GET /api/v1/sd/prometheus",
+	"GET /api/v1/workspaces", "GET /api/v1/workspaces/{name}",
 	"GET /api/v1/events",
 }
 

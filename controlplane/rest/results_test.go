@@ -19,7 +19,8 @@ func TestCurvesOfARetriedStageStaySeparate(t *testing.T) {
 	for fence, steps := range map[uint64]int64{7: 20, 9: 30} {
 		var list []api.Event
 		for i := range steps {
-			list = append(list, api.Event{Type: api.EventMetric, Level: api.LevelInfo, Fence: fence, Attempt: int(fence/2) - 2, Stage: "first", Timestamp: time.Now(), Step: &i, Loss: number(float64(100 - i)), Fields: []byte(`{"reward":1.5}`)})
+			list = append(list, api.Event{Type: api.EventMetric, Level: api.LevelInfo, Fence: fence, Attempt: int(fence/2) - 2,
+				Stage: "first", Timestamp: time.Now(), Step: &i, Loss: number(float64(100 - i)), Fields: []byte(`{"reward":1.5}`)})
 		}
 		if _, err := m.events.Append(t.Context(), job, events.Source(fence), 1, list); err != nil {
 			t.Fatal(err)
@@ -57,7 +58,8 @@ func TestFilesOfAJobComeFromTheServer(t *testing.T) {
 	if resp.StatusCode != http.StatusPartialContent || string(body) != "script" {
 		t.Errorf("a part: %s %q", resp.Status, body)
 	}
-	for name, want := range map[string]string{"Content-Type": "application/octet-stream", "X-Content-Type-Options": "nosniff", "Content-Disposition": "attachment; filename=page.html", "Content-Security-Policy": "sandbox; default-src 'none'"} {
+	for name, want := range map[string]string{"Content-Type": "application/octet-stream", "X-Content-Type-Options": "nosniff",
+		"Content-Disposition": "attachment; filename=page.html", "Content-Security-Policy": "sandbox; default-src 'none'"} {
 		if got := resp.Header.Get(name); got != want {
 			t.Errorf("%s is %q, want %q", name, got, want)
 		}
@@ -66,7 +68,8 @@ func TestFilesOfAJobComeFromTheServer(t *testing.T) {
 	if resp.StatusCode != 200 || resp.Header.Get("Content-Type") != "application/json" {
 		t.Errorf("by stage: %s %s", resp.Status, resp.Header.Get("Content-Type"))
 	}
-	if again := m.open(t, base+"metrics.json", map[string]string{"If-None-Match": resp.Header.Get("ETag"), "Authorization": "Bearer " + m.tokens[api.RoleUser]}); again.StatusCode != http.StatusNotModified {
+	if again := m.open(t, base+"metrics.json", map[string]string{"If-None-Match": resp.Header.Get("ETag"),
+		"Authorization": "Bearer " + m.tokens[api.RoleUser]}); again.StatusCode != http.StatusNotModified {
 		t.Errorf("again: %s", again.Status)
 	}
 	if resp := m.open(t, base+"nothing", nil); resp.StatusCode != http.StatusNotFound {

@@ -24,7 +24,8 @@ func TestARogueNodeCannotTouchTheAttemptsOfOthers(t *testing.T) {
 			continue
 		}
 		tried++
-		for _, fence := range []string{strconv.FormatUint(victim.Fence, 10), strconv.FormatUint(victim.Fence+1, 10), "0", "18446744073709551615"} {
+		for _, fence := range []string{strconv.FormatUint(victim.Fence, 10),
+			strconv.FormatUint(victim.Fence+1, 10), "0", "18446744073709551615"} {
 			method, path := path(strings.Replace(pattern, "{fence}", fence, 1), "1")
 			body := `{"state":"succeeded","first_seq":1,"events":[{"message":"forged"}],"name":"x","files":[{"name":"x","size":1,"sha256":"` + strings.Repeat("a", 64) + `"}]}`
 			if status := m.status(t, method, path, reply.Credential, body); status < 400 || status >= 500 {

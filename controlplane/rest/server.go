@@ -267,7 +267,8 @@ func (s *Server) startLive() {
 }
 
 func (s *Server) guard() auth.Guard {
-	return auth.Guard{Rules: s.rules, Tokens: s.whole, Route: s.route, Refuse: writeProblem, Peer: s.byPeer, Wrong: s.wrongToken, Clock: s.Clock}
+	return auth.Guard{Rules: s.rules, Tokens: s.whole, Route: s.route,
+		Refuse: writeProblem, Peer: s.byPeer, Wrong: s.wrongToken, Clock: s.Clock}
 }
 
 // Handler returns the handler of all routes. Its http.Server must have no WriteTimeout:

@@ -62,7 +62,8 @@ func TestABrowserSignsInWithALinkAndOut(t *testing.T) {
 	b := &browser{m: m, origin: m.url}
 	var who api.Session
 	resp := b.do(t, "POST", "/api/v1/auth/session", `{"code":"`+code.Code+`"}`, &who)
-	if resp.StatusCode != http.StatusCreated || who.Role != api.RoleAdmin || b.cookie == nil || !b.cookie.HttpOnly || b.cookie.SameSite != http.SameSiteStrictMode {
+	if resp.StatusCode != http.StatusCreated || who.Role != api.RoleAdmin ||
+		b.cookie == nil || !b.cookie.HttpOnly || b.cookie.SameSite != http.SameSiteStrictMode {
 		t.Fatalf("sign in: %s, %+v, %+v", resp.Status, who, b.cookie)
 	}
 	if resp := b.do(t, "GET", "/api/v1/jobs", "", nil); resp.StatusCode != http.StatusOK {

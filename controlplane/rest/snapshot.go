@@ -40,8 +40,10 @@ const (
 
 func describeSnapshot(o *huma.Operation) {
 	o.Description = "Returns a consistent copy of the replicated state in one file: gzip-compressed JSON lines with a checksum. It does not contain objects or events. Keep it secret: it contains the key of the cluster's CA and the secrets of the servers."
-	o.Parameters = []*huma.Param{{Name: "stale", In: "query", Description: "save this server's own state, which may be outdated", Schema: &huma.Schema{Type: "string"}}}
-	o.Responses = map[string]*huma.Response{"200": {Description: "The file", Content: map[string]*huma.MediaType{"application/octet-stream": {Schema: &huma.Schema{Type: "string", Format: "binary"}}}}}
+	o.Parameters = []*huma.Param{{Name: "stale", In: "query",
+		Description: "save this server's own state, which may be outdated", Schema: &huma.Schema{Type: "string"}}}
+	o.Responses = map[string]*huma.Response{"200": {Description: "The file",
+		Content: map[string]*huma.MediaType{"application/octet-stream": {Schema: &huma.Schema{Type: "string", Format: "binary"}}}}}
 }
 
 func describeRestore(o *huma.Operation) {
@@ -50,7 +52,8 @@ func describeRestore(o *huma.Operation) {
 		{Name: "force", In: "query", Description: "true: discard the existing jobs and datasets", Schema: &huma.Schema{Type: "string"}},
 		{Name: "preview", In: "query", Description: "true: change nothing", Schema: &huma.Schema{Type: "string"}},
 	}
-	o.RequestBody = &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{"application/octet-stream": {Schema: &huma.Schema{Type: "string", Format: "binary"}}}}
+	o.RequestBody = &huma.RequestBody{Required: true,
+		Content: map[string]*huma.MediaType{"application/octet-stream": {Schema: &huma.Schema{Type: "string", Format: "binary"}}}}
 }
 
 func (s *Server) saveSnapshot(w http.ResponseWriter, r *http.Request) error {

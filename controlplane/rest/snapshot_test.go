@@ -64,7 +64,8 @@ func TestAStateIsSavedAndRestored(t *testing.T) {
 	if _, err := admin(from, api.RoleAdmin).Job(t.Context(), job.ID); err != nil {
 		t.Error(err)
 	}
-	if _, err := into.RestoreSnapshot(t.Context(), bytes.NewReader(file.Bytes()), false); err == nil || !strings.Contains(err.Error(), "--force") {
+	if _, err := into.RestoreSnapshot(t.Context(), bytes.NewReader(file.Bytes()), false); err == nil ||
+		!strings.Contains(err.Error(), "--force") {
 		t.Errorf("a mesh with a job was overwritten: %v", err)
 	}
 	if _, err := into.RestoreSnapshot(t.Context(), bytes.NewReader(file.Bytes()), true); err != nil {
@@ -111,7 +112,8 @@ func TestARestoreKeepsRevokedTokensRevoked(t *testing.T) {
 	if err := admin.SaveSnapshot(t.Context(), false, &file); err != nil {
 		t.Fatal(err)
 	}
-	if preview, err = into.PreviewRestore(t.Context(), bytes.NewReader(file.Bytes()), false); err != nil || slices.ContainsFunc(preview.Tokens, func(t api.Token) bool { return t.Name == "leaked" }) {
+	if preview, err = into.PreviewRestore(t.Context(), bytes.NewReader(file.Bytes()), false); err != nil ||
+		slices.ContainsFunc(preview.Tokens, func(t api.Token) bool { return t.Name == "leaked" }) {
 		t.Errorf("from a snapshot after the revocation, the preview names %+v %v", preview, err)
 	}
 }

@@ -146,7 +146,8 @@ func TestCompressedBatchesAreAcceptedUpToTheirLimit(t *testing.T) {
 		"a bomb in gzip":  {bytes.Repeat(gz(bomb[:1<<20]), 200), "gzip", 413},
 		"a gap too large": {body(3, badGap), "identity", 422},
 	} {
-		req, err := http.NewRequestWithContext(t.Context(), "POST", fmt.Sprintf("%s/agent/v1/attempts/%d/events", m.url, fence), bytes.NewReader(c.body))
+		req, err := http.NewRequestWithContext(t.Context(), "POST",
+			fmt.Sprintf("%s/agent/v1/attempts/%d/events", m.url, fence), bytes.NewReader(c.body))
 		if err != nil {
 			t.Fatal(err)
 		}

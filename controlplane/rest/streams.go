@@ -68,11 +68,13 @@ func (s *Server) describeStreamChanges(o *huma.Operation) {
 		"The format is server-sent events, or JSON lines with `Accept: application/x-ndjson`. Empty lines and comments keep the connection alive."
 	text := &huma.Schema{Type: "string"}
 	o.Parameters = []*huma.Param{
-		{Name: "topics", In: "query", Description: "jobs, nodes, datasets, models and metrics, separated by commas; all but metrics by default", Schema: text, Example: "jobs,nodes"},
+		{Name: "topics", In: "query", Description: "jobs, nodes, datasets, models and metrics, separated by commas; all but metrics by default",
+			Schema: text, Example: "jobs,nodes"},
 		{Name: "job", In: "query", Description: "only these jobs, separated by commas; other topics are not filtered", Schema: text},
 		{Name: "after", In: "query", Description: "cursor of the last synced message", Schema: text},
 		{Name: "Last-Event-ID", In: "header", Description: "like after; browsers send it themselves", Schema: text},
 	}
 	schema := s.api.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[api.Change](), true, "Change")
-	o.Responses = map[string]*huma.Response{"200": {Description: "Changes", Content: map[string]*huma.MediaType{"text/event-stream": {}, "application/x-ndjson": {Schema: schema}}}}
+	o.Responses = map[string]*huma.Response{"200": {Description: "Changes",
+		Content: map[string]*huma.MediaType{"text/event-stream": {}, "application/x-ndjson": {Schema: schema}}}}
 }

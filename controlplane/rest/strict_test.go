@@ -14,7 +14,8 @@ func TestWhatIsUnknownIsRefusedByName(t *testing.T) {
 	m := newMesh(t)
 	for _, c := range []struct{ method, path, body, field, says string }{
 		{"POST", "/api/v1/tokens", `{"role":"node","use":1}`, "use", "did you mean max_uses?"},
-		{"POST", "/api/v1/tokens", `{"role":"node","expires":"1h"}`, "expires", "there are max_uses, name, program, role, ttl, unlimited, workspace"},
+		{"POST", "/api/v1/tokens", `{"role":"node","expires":"1h"}`, "expires",
+			"there are max_uses, name, program, role, ttl, unlimited, workspace"},
 		{"POST", "/api/v1/tokens", `{"role":"nodes"}`, "role", `is "nodes", want one of admin`},
 		{"GET", "/api/v1/jobs?stat=running", "", "stat", "did you mean state?"},
 		{"GET", "/api/v1/jobs?state=runing", "", "state", `is "runing", want one of pending`},
@@ -30,7 +31,8 @@ func TestWhatIsUnknownIsRefusedByName(t *testing.T) {
 	} {
 		var p api.Problem
 		resp := m.do(t, c.method, c.path, []byte(c.body), &p)
-		if resp.StatusCode != http.StatusUnprocessableEntity || p.Type != api.ProblemInvalid || len(p.Errors) != 1 || p.Errors[0].Field != c.field || !strings.Contains(p.Errors[0].Message, c.says) {
+		if resp.StatusCode != http.StatusUnprocessableEntity || p.Type != api.ProblemInvalid ||
+			len(p.Errors) != 1 || p.Errors[0].Field != c.field || !strings.Contains(p.Errors[0].Message, c.says) {
 			t.Errorf("%s %s %s: %s %+v, want %s: %s", c.method, c.path, c.body, resp.Status, p, c.field, c.says)
 		}
 	}
@@ -44,7 +46,8 @@ func TestWhatIsUnknownIsRefusedByName(t *testing.T) {
 func TestAgentsMaySendUnknownFields(t *testing.T) {
 	m := newMesh(t)
 	join(t, m.client(api.RoleNode))
-	resp := m.send(t, "POST", "/agent/v1/nodes/"+nodeName+"/heartbeat?mood=good", m.tokens[api.RoleNode], `{"sent_at":"2026-01-01T00:00:00Z","fences":[],"mood":"good"}`)
+	resp := m.send(t, "POST", "/agent/v1/nodes/"+nodeName+"/heartbeat?mood=good",
+		m.tokens[api.RoleNode], `{"sent_at":"2026-01-01T00:00:00Z","fences":[],"mood":"good"}`)
 	resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
 		t.Error(resp.Status)

@@ -172,7 +172,8 @@ func TestInvalidRequestsNeverCauseAServerError(t *testing.T) {
 		noise[i] = byte(r.UintN(256))
 	}
 	bodies := map[string]string{
-		"nothing": "", "no JSON": "{", "noise": string(noise), "null": "null", "number": "12", "list": "[]", "list of lists": "[[[]]]", "text": `"x"`, "true": "true",
+		"nothing": "", "no JSON": "{", "noise": string(noise), "null": "null",
+		"number": "12", "list": "[]", "list of lists": "[[[]]]", "text": `"x"`, "true": "true",
 		"empty object": "{}", "deep": strings.Repeat("[", 20_000) + strings.Repeat("]", 20_000),
 		"wrong types":  `{"id":1,"name":{},"dataset_id":[],"config":"x","pipeline":3,"priority":"high","labels":[1],"state":4,"first_seq":"one","events":{"a":1},"files":7,"fences":"x","capability":[],"protocol":"x","drain":"yes","reason":5}`,
 		"nulls":        `{"id":null,"name":null,"dataset_id":null,"config":null,"pipeline":null,"files":null,"events":null,"state":null,"drain":null,"capability":null,"artifacts":null}`,
@@ -182,8 +183,10 @@ func TestInvalidRequestsNeverCauseAServerError(t *testing.T) {
 		"too large":    `{"name":"` + strings.Repeat("x", 9<<20) + `"}`,
 		"twice":        `{} {}`,
 	}
-	values := []string{"1", "0", "-1", "18446744073709551615", "99999999999999999999", "nothing", "%00", "%2e%2e%2f", "..%2F..", "%F0%9F%98%80", strings.Repeat("a", 3000)}
-	queries := []string{"", "?index=x", "?limit=-1", "?limit=1e9", "?cursor=nothing", "?state=odd", "?wait=forever", "?wait=-1s", "?stale", "?stale=true&index=99999999999999999999", "?%zz"}
+	values := []string{"1", "0", "-1", "18446744073709551615", "99999999999999999999", "nothing", "%00",
+		"%2e%2e%2f", "..%2F..", "%F0%9F%98%80", strings.Repeat("a", 3000)}
+	queries := []string{"", "?index=x", "?limit=-1", "?limit=1e9", "?cursor=nothing", "?state=odd",
+		"?wait=forever", "?wait=-1s", "?stale", "?stale=true&index=99999999999999999999", "?%zz"}
 	problems := 0
 	for _, pattern := range m.routes() {
 		token := m.tokenFor(pattern)
@@ -199,7 +202,8 @@ func TestInvalidRequestsNeverCauseAServerError(t *testing.T) {
 				problems++
 				var problem api.Problem
 				err := json.NewDecoder(resp.Body).Decode(&problem)
-				if err != nil || problem.Title == "" || problem.Status != resp.StatusCode || resp.Header.Get("Content-Type") != "application/problem+json" {
+				if err != nil || problem.Title == "" || problem.Status != resp.StatusCode ||
+					resp.Header.Get("Content-Type") != "application/problem+json" {
 					t.Errorf("%s %.80s with %s: %s is no problem document: %+v %v", method, p, what, resp.Status, problem, err)
 				}
 			}
@@ -210,7 +214,8 @@ func TestInvalidRequestsNeverCauseAServerError(t *testing.T) {
 		method, p := path(pattern, "1")
 		if method != "GET" {
 			for what, body := range bodies {
-				if what == "too large" && (pattern == "POST /api/v1/datasets" || pattern == "POST /api/v1/snapshot/restore" || strings.HasSuffix(pattern, "/requests/{id}")) {
+				if what == "too large" &&
+					(pattern == "POST /api/v1/datasets" || pattern == "POST /api/v1/snapshot/restore" || strings.HasSuffix(pattern, "/requests/{id}")) {
 					continue // these routes accept large bodies, but refuse this one for its name or format
 				}
 				check(what, method, p, body)
@@ -239,7 +244,8 @@ func TestUnknownPathsAndMethodsAreRefused(t *testing.T) {
 		method, path string
 		want         int
 	}{
-		{"GET", "/nothing", 404}, {"GET", "/v1", 404}, {"GET", "/api/v1/nothing", 404}, {"DELETE", "/api/v1/jobs", 405}, {"PUT", "/api/v1/jobs/1", 405}, {"POST", "/v1/chat/completions", 404}, {"POST", "/healthz", 405}, {"GET", "/api/v1/jobs/", 404},
+		{"GET", "/nothing", 404}, {"GET", "/v1", 404}, {"GET", "/api/v1/nothing", 404}, {"DELETE", "/api/v1/jobs", 405},
+		{"PUT", "/api/v1/jobs/1", 405}, {"POST", "/v1/chat/completions", 404}, {"POST", "/healthz", 405}, {"GET", "/api/v1/jobs/", 404},
 	} {
 		resp := m.send(t, c.method, c.path, m.tokens[api.RoleAdmin], "")
 		var p api.Problem

@@ -31,7 +31,8 @@ func (m *mesh) page(t *testing.T, path string) (*http.Response, string) {
 func TestTheWebUIIsServedWithEveryFileThatItLoads(t *testing.T) {
 	m := newMesh(t)
 	resp, index := m.page(t, "/runs/some-run")
-	if resp.StatusCode != http.StatusOK || !strings.Contains(resp.Header.Get("Content-Security-Policy"), "default-src 'none'; script-src 'self'") {
+	if resp.StatusCode != http.StatusOK ||
+		!strings.Contains(resp.Header.Get("Content-Security-Policy"), "default-src 'none'; script-src 'self'") {
 		t.Fatalf("the page: %s with the policy %q", resp.Status, resp.Header.Get("Content-Security-Policy"))
 	}
 	files := regexp.MustCompile(`(?:src|href)="([^"]+)"`).FindAllStringSubmatch(index, -1)
@@ -40,7 +41,8 @@ func TestTheWebUIIsServedWithEveryFileThatItLoads(t *testing.T) {
 	}
 	for _, f := range files {
 		resp, _ := m.page(t, f[1])
-		if resp.StatusCode != http.StatusOK || !strings.Contains(resp.Header.Get("Cache-Control"), "immutable") || strings.Contains(resp.Header.Get("Content-Type"), "html") {
+		if resp.StatusCode != http.StatusOK || !strings.Contains(resp.Header.Get("Cache-Control"), "immutable") ||
+			strings.Contains(resp.Header.Get("Content-Type"), "html") {
 			t.Errorf("%s: %s, %v", f[1], resp.Status, resp.Header)
 		}
 	}

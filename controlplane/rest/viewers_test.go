@@ -28,7 +28,8 @@ func TestAThousandViewers(t *testing.T) {
 	const viewers, count = 1000, 50
 	m := newMesh(t, func(c *rest.Config) { c.MaxCallerStreams = 2 * viewers })
 	job := running(t, m, 0)
-	c := m.clientWith(api.RoleViewer, &http.Transport{DialContext: (&net.Dialer{Timeout: 30 * time.Second}).DialContext, DisableKeepAlives: true})
+	c := m.clientWith(api.RoleViewer,
+		&http.Transport{DialContext: (&net.Dialer{Timeout: 30 * time.Second}).DialContext, DisableKeepAlives: true})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var mu sync.Mutex
@@ -62,7 +63,8 @@ func TestAThousandViewers(t *testing.T) {
 	before := cpuTime(t)
 	began := time.Now()
 	for i := range uint64(count) {
-		if _, err := m.events.Append(ctx, job, "a1", i+1, []api.Event{{Level: api.LevelInfo, Timestamp: time.Now(), Message: "step"}}); err != nil {
+		if _, err := m.events.Append(ctx, job, "a1", i+1,
+			[]api.Event{{Level: api.LevelInfo, Timestamp: time.Now(), Message: "step"}}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(100 * time.Millisecond)
@@ -98,7 +100,8 @@ func TestAThousandPages(t *testing.T) {
 	}
 	const viewers, count = 1000, 20
 	m := newMesh(t, func(c *rest.Config) { c.MaxCallerStreams = viewers })
-	c := m.clientWith(api.RoleViewer, &http.Transport{DialContext: (&net.Dialer{Timeout: 30 * time.Second}).DialContext, DisableKeepAlives: true})
+	c := m.clientWith(api.RoleViewer,
+		&http.Transport{DialContext: (&net.Dialer{Timeout: 30 * time.Second}).DialContext, DisableKeepAlives: true})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var mu sync.Mutex

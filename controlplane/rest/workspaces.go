@@ -8,10 +8,11 @@ import (
 	"github.com/tunemesh/tunemesh/controlplane/state"
 )
 
-var workspaceOrder = order[api.WorkspaceInfo]{id: func(w api.WorkspaceInfo) string { return w.Name }, usual: "name", by: map[string]func(api.WorkspaceInfo) string{
-	"created_at": func(w api.WorkspaceInfo) string { return when(w.CreatedAt) },
-	"name":       func(w api.WorkspaceInfo) string { return w.Name },
-}}
+var workspaceOrder = order[api.WorkspaceInfo]{id: func(w api.WorkspaceInfo) string { return w.Name },
+	usual: "name", by: map[string]func(api.WorkspaceInfo) string{
+		"created_at": func(w api.WorkspaceInfo) string { return when(w.CreatedAt) },
+		"name":       func(w api.WorkspaceInfo) string { return w.Name },
+	}}
 
 func (s *Server) listWorkspaces(ctx context.Context, in *ListParams) (*listOut[api.WorkspaceInfo], error) {
 	return workspaceOrder.page(s.accounts.Workspaces(auth.Caller(ctx)), *in)

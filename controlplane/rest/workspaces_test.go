@@ -63,20 +63,26 @@ func (m *mesh) fill(t *testing.T) {
 	m.apply(t, state.PutWorkspace{Name: "teal", Create: true, At: at})
 	m.apply(t, state.PutWorkspace{Name: "blue", Create: true, At: at})
 	by := api.Owner{ID: "token_" + secretText, Name: secretText}
-	m.apply(t, state.CreateDataset{Dataset: api.Dataset{ID: blue["dataset"][0], Workspace: "blue", Name: secretText + ".csv", Format: "csv", SHA256: "b1", Size: 9, Key: "raw/" + secretText, Owner: by, CreatedAt: at}})
+	m.apply(t, state.CreateDataset{Dataset: api.Dataset{ID: blue["dataset"][0], Workspace: "blue",
+		Name: secretText + ".csv", Format: "csv", SHA256: "b1", Size: 9, Key: "raw/" + secretText, Owner: by, CreatedAt: at}})
 	m.apply(t, state.CreateModel{Model: api.Model{Name: "blue/" + secretText, Workspace: "blue", SHA256: "00", CreatedAt: at}})
-	m.apply(t, state.UpsertNode{At: at, Node: api.Node{ID: blue["node"][0], Name: secretText, Capability: api.Capability{CPU: api.CPU{Cores: 8}, MemoryBytes: 1 << 40, MetricsAddr: secretText + ":1"}}})
+	m.apply(t, state.UpsertNode{At: at, Node: api.Node{ID: blue["node"][0], Name: secretText,
+		Capability: api.Capability{CPU: api.CPU{Cores: 8}, MemoryBytes: 1 << 40, MetricsAddr: secretText + ":1"}}})
 	m.apply(t, state.SetNodeWorkspaces{NodeID: blue["node"][0], Workspaces: []string{"blue"}})
 	one := api.Pipeline{Stages: []api.StageSpec{{Name: "a", Kind: "custom", Command: []string{"x"}}}}.Normalize()
 	for _, id := range []string{blue["job"][0], blue["gone"][0]} {
-		m.apply(t, state.CreateJob{Spec: api.JobSpec{ID: id, Workspace: "blue", Name: secretText, DatasetID: blue["dataset"][0]}, Pipeline: one, Owner: by, At: at})
-		placed := m.apply(t, state.PlaceAttempts{Placements: []state.Placement{{JobID: id, Stage: "a", NodeID: blue["node"][0], At: at}}}).Placed[0]
-		m.apply(t, state.ReportAttempts{Reports: []state.Report{{Fence: placed.Fence, At: at, Report: api.AttemptReport{State: api.AttemptFailed, Error: &api.StageError{Class: "bad_input", Message: secretText},
-			Artifacts: []api.Artifact{{Name: "report.json", Bucket: api.BucketArtifacts, Key: id + "/report.json"}}}}}})
+		m.apply(t, state.CreateJob{Spec: api.JobSpec{ID: id, Workspace: "blue", Name: secretText, DatasetID: blue["dataset"][0]},
+			Pipeline: one, Owner: by, At: at})
+		placed := m.apply(t,
+			state.PlaceAttempts{Placements: []state.Placement{{JobID: id, Stage: "a", NodeID: blue["node"][0], At: at}}}).Placed[0]
+		m.apply(t, state.ReportAttempts{Reports: []state.Report{{Fence: placed.Fence, At: at,
+			Report: api.AttemptReport{State: api.AttemptFailed, Error: &api.StageError{Class: "bad_input", Message: secretText},
+				Artifacts: []api.Artifact{{Name: "report.json", Bucket: api.BucketArtifacts, Key: id + "/report.json"}}}}}})
 	}
 	m.apply(t, state.DeleteJob{JobID: blue["gone"][0], By: secretText, At: at})
 	serve := api.Pipeline{Stages: []api.StageSpec{{Name: "serve", Kind: api.KindInference}}}
-	m.apply(t, state.CreateJob{Spec: api.JobSpec{ID: blue["serving"][0], Workspace: "blue", Name: secretText, Pipeline: &serve, Config: json.RawMessage(`{"model":"tiny"}`)}, Pipeline: serve.Normalize(), Model: modelName, Owner: by, At: at})
+	m.apply(t, state.CreateJob{Spec: api.JobSpec{ID: blue["serving"][0], Workspace: "blue", Name: secretText, Pipeline: &serve,
+		Config: json.RawMessage(`{"model":"tiny"}`)}, Pipeline: serve.Normalize(), Model: modelName, Owner: by, At: at})
 }
 
 // bodies are valid requests, by route. ID stands for the thing in the other workspace.
@@ -84,11 +90,13 @@ var bodies = map[string][2]string{ // kind of the thing, body
 	"POST /api/v1/jobs":        {"dataset", `{"dataset_id":"ID"}`},
 	"POST /api/v1/plans":       {"dataset", `{"dataset_id":"ID"}`},
 	"POST /api/v1/deployments": {"job", `{"model":"ID"}`},
-	"PATCH /api/v1/jobs/{id}":  {"", `{"notes":"x"}`}, "PATCH /api/v1/datasets/{id}": {"", `{"notes":"x"}`}, "PATCH /api/v1/models/{name}": {"", `{"notes":"x"}`},
+	"PATCH /api/v1/jobs/{id}":  {"", `{"notes":"x"}`}, "PATCH /api/v1/datasets/{id}": {"", `{"notes":"x"}`},
+	"PATCH /api/v1/models/{name}":                    {"", `{"notes":"x"}`},
 	"POST /api/v1/deployments/{id}/chat/completions": {"", `{"messages":[]}`},
 	"PUT /api/v1/workspaces/{name}/members/{user}":   {"", `{"role":"editor"}`},
 	"POST /api/v1/models/{name}/uploads":             {"", `{"files":[{"name":"config.json","sha256":"` + strings.Repeat("a", 64) + `"}]}`},
-	"PUT /api/v1/models/{name}":                      {"", `{"architecture":"x","files":[{"name":"config.json","sha256":"` + strings.Repeat("a", 64) + `"}]}`},
+	"PUT /api/v1/models/{name}": {"",
+		`{"architecture":"x","files":[{"name":"config.json","sha256":"` + strings.Repeat("a", 64) + `"}]}`},
 }
 
 // kindsIn returns what the parameter of a path may name.
@@ -120,7 +128,8 @@ func TestWorkspacesCannotSeeEachOther(t *testing.T) {
 		}
 	}
 	m.get(t, "/openapi.json", &doc)
-	tokens := map[string]string{"editor": m.in(t, "teal", api.RoleUser), "viewer": m.in(t, "teal", api.RoleViewer), "default": m.tokens[api.RoleUser]}
+	tokens := map[string]string{"editor": m.in(t, "teal", api.RoleUser),
+		"viewer": m.in(t, "teal", api.RoleViewer), "default": m.tokens[api.RoleUser]}
 	tried, refused := 0, 0
 	compare := func(who, method, path, body string, ids [2]string) {
 		t.Helper()
@@ -129,7 +138,8 @@ func TestWorkspacesCannotSeeEachOther(t *testing.T) {
 			fill := func(text string) string { return strings.ReplaceAll(text, "ID", id) }
 			status, text := m.read(t, method, fill(path), tokens[who], fill(body))
 			plain := strings.ReplaceAll(id, "%2F", "/")
-			answers[i] = fmt.Sprint(status, " ", strings.ReplaceAll(strings.ReplaceAll(strings.ReplaceAll(text, plain, "ID"), strings.Split(plain, "/")[0], "WORKSPACE"), id, "ID"))
+			answers[i] = fmt.Sprint(status, " ",
+				strings.ReplaceAll(strings.ReplaceAll(strings.ReplaceAll(text, plain, "ID"), strings.Split(plain, "/")[0], "WORKSPACE"), id, "ID"))
 			if status >= 400 {
 				refused++
 			}
@@ -161,7 +171,8 @@ func TestWorkspacesCannotSeeEachOther(t *testing.T) {
 			if method != http.MethodGet {
 				continue
 			}
-			if _, text := m.read(t, method, p, tokens[who], ""); strings.Contains(text, secretText) || strings.Contains(text, "B1VE0") || strings.Contains(text, `"blue"`) {
+			if _, text := m.read(t, method, p, tokens[who], ""); strings.Contains(text, secretText) ||
+				strings.Contains(text, "B1VE0") || strings.Contains(text, `"blue"`) {
 				t.Errorf("%s: %s shows another workspace: %.1000s", who, p, text)
 			}
 			for _, q := range doc.Paths[p]["get"].Parameters {
@@ -273,10 +284,12 @@ func TestAFullWorkspaceRefusesNewWork(t *testing.T) {
 	at := now().UTC()
 	from := at.Add(-time.Hour)
 	const id = "job_01JD00000000000000000TEA10"
-	m.apply(t, state.UpsertNode{At: at, Node: api.Node{ID: "gpus", Capability: api.Capability{CPU: api.CPU{Cores: 1}, GPUs: []api.GPU{{Index: 0}, {Index: 1}}}}})
+	m.apply(t, state.UpsertNode{At: at,
+		Node: api.Node{ID: "gpus", Capability: api.Capability{CPU: api.CPU{Cores: 1}, GPUs: []api.GPU{{Index: 0}, {Index: 1}}}}})
 	p := api.Pipeline{Stages: []api.StageSpec{{Name: "a", Kind: "custom", Command: []string{"x"}}}}.Normalize()
 	m.apply(t, state.CreateJob{Spec: api.JobSpec{ID: id, Workspace: "teal"}, Pipeline: p, At: from})
-	m.apply(t, state.PlaceAttempts{Placements: []state.Placement{{JobID: id, Stage: "a", NodeID: "gpus", Devices: api.Devices{GPUs: []int{0, 1}}, At: from}}})
+	m.apply(t, state.PlaceAttempts{
+		Placements: []state.Placement{{JobID: id, Stage: "a", NodeID: "gpus", Devices: api.Devices{GPUs: []int{0, 1}}, At: from}}})
 	refused("POST", "/api/v1/jobs", `{"dataset_id":"`+d.ID+`","config":{"training":{"gpus":1}}}`, "used 2.0 of 1.5 GPU-hours this month")
 	if status, text := m.read(t, "POST", "/api/v1/jobs", teal, `{"dataset_id":"`+d.ID+`"}`); status != 201 {
 		t.Errorf("a job without a GPU: %d %s", status, text)
@@ -303,7 +316,8 @@ func TestASessionStaysInItsWorkspace(t *testing.T) {
 	}
 	var list struct{ Items []api.WorkspaceInfo }
 	_, text = m.read(t, "GET", "/api/v1/workspaces", resp.Cookies()[0].Value, "")
-	if err := json.Unmarshal([]byte(text), &list); err != nil || len(list.Items) != 1 || list.Items[0].Name != "teal" || list.Items[0].Role != api.MemberEditor {
+	if err := json.Unmarshal([]byte(text), &list); err != nil || len(list.Items) != 1 ||
+		list.Items[0].Name != "teal" || list.Items[0].Role != api.MemberEditor {
 		t.Errorf("the session sees %s", text)
 	}
 	if status, text = m.read(t, "POST", "/api/v1/tokens", m.tokens[api.RoleAdmin], `{"role":"admin","workspace":"teal"}`); status != 422 {

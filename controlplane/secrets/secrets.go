@@ -123,7 +123,8 @@ func Faults(field string, config json.RawMessage) (faults []api.FieldError) {
 	}
 	eachSecret(config, func(name string, value []byte) []byte {
 		if string(value) == hidden {
-			faults = append(faults, api.FieldError{Field: field + "." + name, Message: "is a secret that the server does not show: give its value again"})
+			faults = append(faults,
+				api.FieldError{Field: field + "." + name, Message: "is a secret that the server does not show: give its value again"})
 		}
 		return value
 	})

@@ -112,7 +112,8 @@ func TestARestoreContinuesTheAuditLog(t *testing.T) {
 	for name, c := range map[string]struct {
 		cluster *mesh
 		want    string
-	}{"the same cluster": {m, "anna anna bert"}, "a new cluster": {fresh, "anna anna carl"}, "one without entries": {newMesh(t), "anna anna"}} {
+	}{"the same cluster": {m, "anna anna bert"}, "a new cluster": {fresh, "anna anna carl"},
+		"one without entries": {newMesh(t), "anna anna"}} {
 		restored, err := state.New()
 		if err == nil {
 			err = restored.Restore(bytes.NewReader(backup.Bytes()))
@@ -135,8 +136,10 @@ func TestARestoreContinuesTheAuditLog(t *testing.T) {
 
 // A new command must say in objectOf what it changes, unless only agents and servers send it.
 func TestTheAuditLogKnowsTheObjectOfEachCommand(t *testing.T) {
-	background := []string{"archive_events", "archive_audit", "record_audit", "finish_deletion", "forget_deletions", "mark_lost", "mark_published", "mark_unknown",
-		"place_attempts", "reconnected", "record_checkpoint", "report_attempts", "set_keyring", "set_min_version", "trim_transitions", "upsert_node", "upsert_server", "remove_server"}
+	background := []string{"archive_events", "archive_audit", "record_audit",
+		"finish_deletion", "forget_deletions", "mark_lost", "mark_published", "mark_unknown",
+		"place_attempts", "reconnected", "record_checkpoint", "report_attempts", "set_keyring",
+		"set_min_version", "trim_transitions", "upsert_node", "upsert_server", "remove_server"}
 	ctx := state.WithActor(context.Background(), &api.AuditEvent{})
 	for _, c := range goldenCommands() {
 		if slices.Contains(background, c.Kind()) {

@@ -174,7 +174,8 @@ func TestAnUnknownOrDamagedEntryChangesNothing(t *testing.T) {
 	m := newMesh(t)
 	m.node("n1", 1)
 	before := m.store.Hash()
-	for _, entry := range []string{``, `{`, `{"k":"fly_to_mars","v":1,"c":{}}`, `{"k":"set_drain","v":2,"c":{}}`, `{"k":"set_drain","v":1,"c":7}`} {
+	for _, entry := range []string{``, `{`, `{"k":"fly_to_mars","v":1,"c":{}}`,
+		`{"k":"set_drain","v":2,"c":{}}`, `{"k":"set_drain","v":1,"c":7}`} {
 		if _, err := m.store.Apply(m.index+1, []byte(entry)); err == nil {
 			t.Errorf("%q was applied", entry)
 		}

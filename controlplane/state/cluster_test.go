@@ -91,7 +91,8 @@ func TestTokensExpireAndHaveAMaximumOfUses(t *testing.T) {
 	if err := apply(state.SetKeyring{Keyring: state.Keyring{CAKey: []byte("a"), GossipKey: []byte("b"), PeerSecret: "c"}}); err != nil {
 		t.Error(err)
 	}
-	if err := apply(state.SetKeyring{Keyring: state.Keyring{CAKey: []byte("x"), GossipKey: []byte("b"), PeerSecret: "c"}}); !errors.Is(err, state.ErrConflict) {
+	if err := apply(state.SetKeyring{Keyring: state.Keyring{CAKey: []byte("x"), GossipKey: []byte("b"), PeerSecret: "c"}}); !errors.Is(err,
+		state.ErrConflict) {
 		t.Errorf("replacing the keyring: %v", err)
 	}
 }

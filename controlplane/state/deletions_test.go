@@ -19,7 +19,8 @@ func catalog(t *testing.T) *mesh {
 	m.must(state.CreateDataset{Dataset: api.Dataset{ID: "ds", SHA256: "x", Size: 5, Key: "raw/ds.csv"}})
 	for _, name := range []string{"mini", "twin"} {
 		m.must(state.CreateModel{Model: api.Model{Name: name, SHA256: name, Files: []api.Artifact{
-			{Name: "config.json", Bucket: "models", Key: "blobs/shared", Size: 1}, {Name: "model.safetensors", Bucket: "models", Key: "blobs/" + name, Size: 100}}}})
+			{Name: "config.json", Bucket: "models", Key: "blobs/shared", Size: 1},
+			{Name: "model.safetensors", Bucket: "models", Key: "blobs/" + name, Size: 100}}}})
 	}
 	return m
 }
@@ -122,7 +123,8 @@ func TestFilesOfAReplacedModelGoWithTheLastJobThatNeedsThem(t *testing.T) {
 		m.jobOn(id)
 		m.must(state.CancelJob{JobID: id})
 	}
-	m.must(state.CreateModel{Replace: true, Model: api.Model{Name: "mini", SHA256: "new", Files: []api.Artifact{{Name: "config.json", Key: "blobs/new"}}}})
+	m.must(state.CreateModel{Replace: true,
+		Model: api.Model{Name: "mini", SHA256: "new", Files: []api.Artifact{{Name: "config.json", Key: "blobs/new"}}}})
 	m.must(state.DeleteDataset{ID: "ds", Dependents: state.Dependents{Jobs: []string{"i", "j"}}})
 	if got := keysOf(m.deletion(api.DeletionJob, "i")) + keysOf(m.deletion(api.DeletionJob, "j")); got != "blobs/mini" {
 		t.Errorf("removes %q", got)
@@ -151,7 +153,8 @@ func TestCheckpointsAreDeletedUnlessAStageContinuesFromThem(t *testing.T) {
 	m.jobOn("j")
 	fence := m.place("j", "a", "n1")
 	for i := 1; i <= 3; i++ {
-		m.must(state.RecordCheckpoint{Fence: fence, Saved: api.CheckpointReport{Name: fmt.Sprintf("epoch_%d", i), Files: []api.Artifact{{Key: fmt.Sprint(i), Size: 10}}}})
+		m.must(state.RecordCheckpoint{Fence: fence,
+			Saved: api.CheckpointReport{Name: fmt.Sprintf("epoch_%d", i), Files: []api.Artifact{{Key: fmt.Sprint(i), Size: 10}}}})
 	}
 	m.refused(state.ErrConflict, "running", state.DeleteCheckpoints{JobID: "j"})
 	m.must(state.CancelJob{JobID: "j"})

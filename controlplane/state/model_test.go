@@ -49,7 +49,8 @@ func genCommand(t *rapid.T, fences []uint64) state.Command {
 			return state.PlaceAttempts{Placements: []state.Placement{one}}
 		}
 		other := one
-		other.JobID, other.Stage = rapid.SampledFrom([]string{"j1", "j2", "j3"}).Draw(t, "other job"), rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "other stage")
+		other.JobID, other.Stage = rapid.SampledFrom([]string{"j1", "j2", "j3"}).Draw(t, "other job"),
+			rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "other stage")
 		return state.PlaceAttempts{Placements: []state.Placement{one, other, one}}
 	case 10, 11, 12, 13:
 		r := rapid.SampledFrom([]api.AttemptReport{
@@ -57,7 +58,8 @@ func genCommand(t *rapid.T, fences []uint64) state.Command {
 			failed("bad_input", false), {State: api.AttemptFailed}, {State: api.AttemptCancelled},
 			{State: api.AttemptSucceeded, Metrics: map[string]float64{"z": 0.1, "a": 1e300}, Artifacts: []api.Artifact{{Name: "x"}}},
 		}).Draw(t, "report")
-		return state.ReportAttempts{Reports: []state.Report{{Fence: fence, Report: r, At: at, RetryAt: at.Add(time.Second), LastEvents: []api.Event{{Seq: 1}}}}}
+		return state.ReportAttempts{
+			Reports: []state.Report{{Fence: fence, Report: r, At: at, RetryAt: at.Add(time.Second), LastEvents: []api.Event{{Seq: 1}}}}}
 	case 14:
 		return state.MarkUnknown{Fences: []uint64{fence}, At: at}
 	case 15:
@@ -73,9 +75,12 @@ func genCommand(t *rapid.T, fences []uint64) state.Command {
 			state.CreateToken{Token: api.Token{ID: "t", Hash: []byte{byte(fence)}}},
 			state.RevokeToken{ID: "t"},
 			state.CreateToken{Token: api.Token{ID: "code", Kind: api.TokenCode, Parent: "t", Hash: []byte{3}, ExpiresAt: at}},
-			state.OpenSession{Session: api.Token{ID: "s", Kind: api.TokenSession, Parent: "t", Hash: []byte{4}, ExpiresAt: at}, Code: []string{"", "code"}[fence%2], At: at},
-			state.CreateUser{User: api.User{ID: "u" + node, Email: job, Admin: fence%2 == 0}, Password: stage, Memberships: []api.Membership{{Workspace: "default", Role: api.MemberEditor}}},
-			state.ChangeUser{ID: "u" + node, Email: &stage, Identity: &state.Identity{Issuer: "i", Subject: job}, Memberships: []api.Membership{{Workspace: "default"}}},
+			state.OpenSession{Session: api.Token{ID: "s", Kind: api.TokenSession, Parent: "t", Hash: []byte{4}, ExpiresAt: at},
+				Code: []string{"", "code"}[fence%2], At: at},
+			state.CreateUser{User: api.User{ID: "u" + node, Email: job, Admin: fence%2 == 0},
+				Password: stage, Memberships: []api.Membership{{Workspace: "default", Role: api.MemberEditor}}},
+			state.ChangeUser{ID: "u" + node, Email: &stage, Identity: &state.Identity{Issuer: "i", Subject: job},
+				Memberships: []api.Membership{{Workspace: "default"}}},
 			state.DeleteUser{ID: "u" + node},
 			state.AddSigningKey{Key: state.SigningKey{ID: job, Private: make([]byte, 64)}, After: []string{"", "j1"}[fence%2]},
 			state.SetProvider{Provider: &api.Provider{Issuer: "i"}},
@@ -90,7 +95,8 @@ func genCommand(t *rapid.T, fences []uint64) state.Command {
 			state.SetClusterSettings{Settings: api.ClusterSettings{RequireApproval: fence%2 == 0}},
 			state.CreateToken{Token: api.Token{ID: "t", Role: api.RoleNode, Hash: []byte{byte(fence)}, MaxUses: 1, ExpiresAt: at}},
 			state.UseToken{ID: "t", By: node, At: at},
-			state.EnrolNode{NodeID: node, Name: job, PublicKey: []byte(node), TokenID: "t", At: at, Credential: api.Token{ID: "c" + node, NodeID: node, Role: api.RoleNode, Hash: []byte{1, byte(fence)}}},
+			state.EnrolNode{NodeID: node, Name: job, PublicKey: []byte(node), TokenID: "t", At: at,
+				Credential: api.Token{ID: "c" + node, NodeID: node, Role: api.RoleNode, Hash: []byte{1, byte(fence)}}},
 			state.ApproveNode{NodeID: node, Reject: fence%3 == 0},
 			state.RemoveNode{NodeID: node},
 			state.DeleteJob{JobID: job, Dependents: state.Dependents{Force: fence%2 == 0}, At: at},
@@ -107,7 +113,8 @@ func genCommand(t *rapid.T, fences []uint64) state.Command {
 			state.Attribute(state.WithActor(context.Background(), &api.AuditEvent{At: at, TokenID: "t"}), state.CancelJob{JobID: job, At: at}),
 			state.RecordAudit{Events: []api.AuditEvent{{At: at, Action: stage}, {At: at, Action: job}}},
 			state.ArchiveAudit{Part: state.AuditPart{First: 1, Last: fence % 5}},
-			state.ChangeGossipKey{Step: []state.KeyStep{state.AddKey, state.UseKey, state.RemoveKey}[fence%3], Key: bytes.Repeat([]byte{byte(fence / 3)}, 32)},
+			state.ChangeGossipKey{Step: []state.KeyStep{state.AddKey, state.UseKey, state.RemoveKey}[fence%3],
+				Key: bytes.Repeat([]byte{byte(fence / 3)}, 32)},
 		}).Draw(t, "other")
 	default:
 		return state.UpsertNode{At: at, Node: api.Node{ID: node, Labels: map[string]string{"l": job}, Capability: api.Capability{

@@ -10,7 +10,8 @@ import (
 
 // mini returns a base model named mini with one file, which has this hash.
 func mini(sum string) api.Model {
-	return api.Model{Name: "mini", SHA256: sum, Architecture: "LlamaForCausalLM", Files: []api.Artifact{{Name: "model.safetensors", Bucket: api.BucketModels, Key: "blobs/" + sum, Size: 2, SHA256: sum}}}
+	return api.Model{Name: "mini", SHA256: sum, Architecture: "LlamaForCausalLM",
+		Files: []api.Artifact{{Name: "model.safetensors", Bucket: api.BucketModels, Key: "blobs/" + sum, Size: 2, SHA256: sum}}}
 }
 
 // base returns the hash of the only base model file of a job.

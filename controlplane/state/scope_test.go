@@ -33,7 +33,8 @@ func twoTeams(t *testing.T) *state.Store {
 		}
 		return r
 	}
-	apply(state.UpsertNode{At: at, Node: api.Node{ID: "n", Name: "common", Capability: api.Capability{CPU: api.CPU{Cores: 8}, GPUs: []api.GPU{{Index: 0}, {Index: 1}, {Index: 2}, {Index: 3}}}}})
+	apply(state.UpsertNode{At: at, Node: api.Node{ID: "n", Name: "common",
+		Capability: api.Capability{CPU: api.CPU{Cores: 8}, GPUs: []api.GPU{{Index: 0}, {Index: 1}, {Index: 2}, {Index: 3}}}}})
 	apply(state.UpsertNode{At: at, Node: api.Node{ID: "nb", Name: "blue-only"}})
 	for i, w := range []string{"teal", "blue"} {
 		apply(state.PutWorkspace{Name: w, Create: true, At: at})
@@ -42,11 +43,13 @@ func twoTeams(t *testing.T) *state.Store {
 		apply(state.CreateModel{Model: api.Model{Name: w + "/base", Workspace: w, SHA256: w, Files: []api.Artifact{{Key: w}}}})
 		for _, name := range []string{"job_" + w, "job_gone_" + w} {
 			apply(state.CreateJob{Spec: api.JobSpec{ID: name, Workspace: w, DatasetID: "ds_" + w}, Pipeline: chain("a"), At: at})
-			r := apply(state.PlaceAttempts{Placements: []state.Placement{{JobID: name, Stage: "a", NodeID: "n", Devices: api.Devices{GPUs: []int{2 * i}}, At: at}}})
+			r := apply(state.PlaceAttempts{
+				Placements: []state.Placement{{JobID: name, Stage: "a", NodeID: "n", Devices: api.Devices{GPUs: []int{2 * i}}, At: at}}})
 			if len(r.Errs) > 0 && r.Errs[0] != nil {
 				t.Fatal(r.Errs[0])
 			}
-			apply(state.ReportAttempts{Reports: []state.Report{{Fence: r.Placed[0].Fence, At: at.Add(2 * time.Hour), Report: api.AttemptReport{State: api.AttemptFailed, Error: &api.StageError{Message: w}}}}})
+			apply(state.ReportAttempts{Reports: []state.Report{{Fence: r.Placed[0].Fence, At: at.Add(2 * time.Hour),
+				Report: api.AttemptReport{State: api.AttemptFailed, Error: &api.StageError{Message: w}}}}})
 		}
 		apply(state.DeleteJob{JobID: "job_gone_" + w, At: at})
 	}
@@ -90,10 +93,12 @@ func TestCommandsCannotReachOtherWorkspaces(t *testing.T) {
 	s := twoTeams(t)
 	teal := s.In("teal")
 	for _, c := range []state.Command{
-		state.CancelJob{JobID: "job_blue"}, state.ResumeJob{JobID: "job_blue"}, state.DeleteJob{JobID: "job_blue"}, state.DeleteJob{JobID: "job_gone_blue"},
+		state.CancelJob{JobID: "job_blue"}, state.ResumeJob{JobID: "job_blue"},
+		state.DeleteJob{JobID: "job_blue"}, state.DeleteJob{JobID: "job_gone_blue"},
 		state.DeleteJob{JobID: "job_teal", Dependents: state.Dependents{Jobs: []string{"job_blue"}}}, state.DeleteCheckpoints{JobID: "job_blue"},
 		state.DeleteDataset{ID: "ds_blue"}, state.DeleteModel{Name: "blue/base"}, state.Describe{Of: api.DeletionDataset, ID: "ds_blue"},
-		state.CreateJob{Spec: api.JobSpec{ID: "x", Workspace: "blue"}}, state.CreateJob{Spec: api.JobSpec{ID: "x"}}, state.CreateDataset{Dataset: api.Dataset{Workspace: "blue"}},
+		state.CreateJob{Spec: api.JobSpec{ID: "x", Workspace: "blue"}},
+		state.CreateJob{Spec: api.JobSpec{ID: "x"}}, state.CreateDataset{Dataset: api.Dataset{Workspace: "blue"}},
 		state.CreateModel{Model: api.Model{Name: "blue/x", Workspace: "blue"}}, state.SetMember{Workspace: "blue", UserID: "me"},
 		state.IfUnchanged(state.CancelJob{JobID: "job_blue"}, state.KindJob, "job_blue", 1),
 	} {
@@ -101,7 +106,8 @@ func TestCommandsCannotReachOtherWorkspaces(t *testing.T) {
 			t.Errorf("%s %+v: %v", c.Kind(), c, err)
 		}
 	}
-	for _, c := range []state.Command{state.CancelJob{JobID: "job_teal"}, state.DeleteJob{JobID: "job_gone_teal"}, state.CreateDataset{Dataset: api.Dataset{Workspace: "teal"}}} {
+	for _, c := range []state.Command{state.CancelJob{JobID: "job_teal"},
+		state.DeleteJob{JobID: "job_gone_teal"}, state.CreateDataset{Dataset: api.Dataset{Workspace: "teal"}}} {
 		if err := teal.Permits(c); err != nil {
 			t.Errorf("%s: %v", c.Kind(), err)
 		}

@@ -138,7 +138,8 @@ func succeeded(output string) api.AttemptReport {
 }
 
 func failed(class string, retryable bool) api.AttemptReport {
-	return api.AttemptReport{State: api.AttemptFailed, Error: &api.StageError{Class: class, Code: "X", Message: "it broke", Retryable: retryable}}
+	return api.AttemptReport{State: api.AttemptFailed,
+		Error: &api.StageError{Class: class, Code: "X", Message: "it broke", Retryable: retryable}}
 }
 
 func (m *mesh) states(job string) string {
@@ -210,7 +211,8 @@ func TestInvalidJobsAreRefused(t *testing.T) {
 	cyclic.Edges = append(cyclic.Edges, api.Edge{From: "b", To: "a"})
 	m.refused(state.ErrInvalid, "cycle", state.CreateJob{Spec: api.JobSpec{ID: "j"}, Pipeline: cyclic})
 	m.refused(state.ErrInvalid, "twice", state.CreateJob{Spec: api.JobSpec{ID: "j"}, Pipeline: chain("a", "a")})
-	m.refused(state.ErrInvalid, "dataset: there is no dataset", state.CreateJob{Spec: api.JobSpec{ID: "j", DatasetID: "ds_0"}, Pipeline: chain("a")})
+	m.refused(state.ErrInvalid, "dataset: there is no dataset",
+		state.CreateJob{Spec: api.JobSpec{ID: "j", DatasetID: "ds_0"}, Pipeline: chain("a")})
 	m.refused(state.ErrInvalid, "id: is required", state.CreateJob{Pipeline: chain("a")})
 	m.refused(state.ErrInvalid, "control character", state.CreateJob{Spec: api.JobSpec{ID: "j\x00k"}, Pipeline: chain("a")})
 	unknown := chain("a")
@@ -226,14 +228,16 @@ func TestAPlacementIsCheckedAgainstTheCurrentState(t *testing.T) {
 	m.node("n1", 2)
 	m.node("n2", 2)
 	p := chain("a")
-	p.Stages = append(p.Stages, api.StageSpec{Name: "b", Kind: "custom", MaxAttempts: 1}, api.StageSpec{Name: "c", Kind: "training", MaxAttempts: 1, Requires: api.Requirements{Engine: "peft"}})
+	p.Stages = append(p.Stages, api.StageSpec{Name: "b", Kind: "custom", MaxAttempts: 1},
+		api.StageSpec{Name: "c", Kind: "training", MaxAttempts: 1, Requires: api.Requirements{Engine: "peft"}})
 	m.job("j", p)
 	place := state.Placement{JobID: "j", Stage: "a", NodeID: "n1", Devices: api.Devices{CPUCores: 2, GPUs: []int{0}}, Slot: "training"}
 
 	m.notPlaced(state.ErrNotFound, `no stage "zz"`, state.Placement{JobID: "j", Stage: "zz", NodeID: "n1"})
 	m.notPlaced(state.ErrNotFound, `no node "n9"`, state.Placement{JobID: "j", Stage: "a", NodeID: "n9"})
 	m.notPlaced(state.ErrConflict, "engine: runs native", state.Placement{JobID: "j", Stage: "c", NodeID: "n1"})
-	m.notPlaced(state.ErrConflict, "cores: 2 of 2 free", state.Placement{JobID: "j", Stage: "a", NodeID: "n1", Devices: api.Devices{CPUCores: 3}})
+	m.notPlaced(state.ErrConflict, "cores: 2 of 2 free",
+		state.Placement{JobID: "j", Stage: "a", NodeID: "n1", Devices: api.Devices{CPUCores: 3}})
 	m.notPlaced(state.ErrConflict, "GPU 1", state.Placement{JobID: "j", Stage: "a", NodeID: "n1", Devices: api.Devices{GPUs: []int{1}}})
 	m.notPlaced(state.ErrConflict, "GPU 0", state.Placement{JobID: "j", Stage: "a", NodeID: "n1", Devices: api.Devices{GPUs: []int{0, 0}}})
 	m.notPlaced(state.ErrInvalid, "negative", state.Placement{JobID: "j", Stage: "a", NodeID: "n1", Devices: api.Devices{CPUCores: -1}})
@@ -241,10 +245,12 @@ func TestAPlacementIsCheckedAgainstTheCurrentState(t *testing.T) {
 	m.notPlaced(state.ErrConflict, "draining", state.Placement{JobID: "j", Stage: "a", NodeID: "n2"})
 	m.placed(place)
 	m.notPlaced(state.ErrConflict, "running, not ready", place)
-	m.notPlaced(state.ErrConflict, "cores: 0 of 2 free", state.Placement{JobID: "j", Stage: "b", NodeID: "n1", Devices: api.Devices{CPUCores: 1}})
+	m.notPlaced(state.ErrConflict, "cores: 0 of 2 free",
+		state.Placement{JobID: "j", Stage: "b", NodeID: "n1", Devices: api.Devices{CPUCores: 1}})
 	m.notPlaced(state.ErrConflict, "training slot", state.Placement{JobID: "j", Stage: "b", NodeID: "n1", Slot: "training"})
 	m.notPlaced(state.ErrConflict, "GPU 0", state.Placement{JobID: "j", Stage: "b", NodeID: "n1", Devices: api.Devices{GPUs: []int{0}}})
-	m.notPlaced(state.ErrConflict, "memory", state.Placement{JobID: "j", Stage: "b", NodeID: "n1", Devices: api.Devices{MemoryBytes: 17 << 30}})
+	m.notPlaced(state.ErrConflict, "memory",
+		state.Placement{JobID: "j", Stage: "b", NodeID: "n1", Devices: api.Devices{MemoryBytes: 17 << 30}})
 	u := m.store.UsageOf("n1")
 	if u.CPUCores != 2 || len(u.GPUs) != 1 || len(u.Slots) != 1 {
 		t.Fatalf("usages %+v", u)
@@ -489,7 +495,8 @@ func TestCheckpointsAreKeptForTheNextAttempt(t *testing.T) {
 	m.job("j", chain("a"))
 	fence := m.place("j", "a", "n1")
 	save := func(name string) state.RecordCheckpoint {
-		return state.RecordCheckpoint{Fence: fence, Saved: api.CheckpointReport{Name: name, Files: []api.Artifact{{Name: "state.bin"}}}, At: m.now}
+		return state.RecordCheckpoint{Fence: fence,
+			Saved: api.CheckpointReport{Name: name, Files: []api.Artifact{{Name: "state.bin"}}}, At: m.now}
 	}
 	m.must(save("epoch_1"))
 	m.must(save("epoch_2"))
@@ -516,7 +523,8 @@ func TestACancelledAttemptSavesALastCheckpointUntilItHasStopped(t *testing.T) {
 	m.job("j", chain("a"))
 	fence := m.place("j", "a", "n1")
 	save := func(name string) state.RecordCheckpoint {
-		return state.RecordCheckpoint{Fence: fence, Saved: api.CheckpointReport{Name: name, Files: []api.Artifact{{Name: "state.bin"}}}, At: m.now}
+		return state.RecordCheckpoint{Fence: fence,
+			Saved: api.CheckpointReport{Name: name, Files: []api.Artifact{{Name: "state.bin"}}}, At: m.now}
 	}
 	m.must(state.CancelJob{JobID: "j", At: m.now})
 	m.must(save("step_7"))

@@ -82,7 +82,8 @@ func TestANewPasswordEndsOtherSessionsAndInvitations(t *testing.T) {
 func TestAnInvitationWorksOnce(t *testing.T) {
 	m := newMesh(t)
 	code := api.Token{ID: "c", Kind: api.TokenInvite, UserID: "u1", Hash: []byte("c"), ExpiresAt: m.now.Add(time.Hour)}
-	m.must(state.CreateUser{User: user("u1", "", true), Invitation: &code, Memberships: []api.Membership{{Workspace: api.DefaultWorkspace, Role: api.MemberEditor}}})
+	m.must(state.CreateUser{User: user("u1", "", true), Invitation: &code,
+		Memberships: []api.Membership{{Workspace: api.DefaultWorkspace, Role: api.MemberEditor}}})
 	email, hash := "anna@x", "hash"
 	m.refused(state.ErrInvalid, "expired", state.ChangeUser{ID: "u1", Code: "c", Password: &hash, At: m.now.Add(2 * time.Hour)})
 	m.must(state.ChangeUser{ID: "u1", Code: "c", Email: &email, Password: &hash, At: m.now})
@@ -97,7 +98,8 @@ func TestAnInvitationWorksOnce(t *testing.T) {
 func TestTheFirstAdminClosesTheDoor(t *testing.T) {
 	m := newMesh(t)
 	hash := "hash"
-	m.must(state.CreateUser{User: user("u1", "", true), Invitation: &api.Token{ID: "c", Kind: api.TokenInvite, UserID: "u1", Hash: []byte("c")}})
+	m.must(state.CreateUser{User: user("u1", "", true),
+		Invitation: &api.Token{ID: "c", Kind: api.TokenInvite, UserID: "u1", Hash: []byte("c")}})
 	m.must(state.CreateUser{User: user("u2", "anna@x", true)})
 	m.must(state.ChangeUser{ID: "u2", Password: &hash})
 	if _, err := m.store.User("u1"); err == nil || len(m.store.TokensOf("u1")) > 0 {

@@ -25,7 +25,8 @@ func newRing(t *testing.T) trust.Keyring {
 func verify(ring trust.Keyring, leaf *x509.Certificate, at time.Time, name string) error {
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(ring.CACert)
-	_, err := leaf.Verify(x509.VerifyOptions{Roots: pool, DNSName: name, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}})
+	_, err := leaf.Verify(x509.VerifyOptions{Roots: pool, DNSName: name,
+		CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}})
 	return err
 }
 

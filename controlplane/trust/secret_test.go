@@ -84,7 +84,8 @@ func TestSecretsDiffer(t *testing.T) {
 }
 
 func TestTheErrorForADamagedSecretDoesNotContainIt(t *testing.T) {
-	for _, text := range []string{"", "tmc_", "tm_" + fixed[4:], fixed[:len(fixed)-1], fixed + "a", strings.ToUpper(fixed), fixed[:20] + "1" + fixed[21:], "tmc_" + strings.Repeat("é", 26), fixed[4:]} {
+	for _, text := range []string{"", "tmc_", "tm_" + fixed[4:], fixed[:len(fixed)-1], fixed + "a",
+		strings.ToUpper(fixed), fixed[:20] + "1" + fixed[21:], "tmc_" + strings.Repeat("é", 26), fixed[4:]} {
 		_, err := trust.ParseSecret(text)
 		if err == nil {
 			t.Errorf("%q was accepted", text)

@@ -81,7 +81,8 @@ func TestRaftRequiresACertificateOfTheCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, serverErr, _ := handshake(t, serving, nobody.Dialing(trust.ProtocolRaft)); serverErr == nil || !strings.Contains(serverErr.Error(), "certificate of a server of this cluster") {
+	if _, serverErr, _ := handshake(t, serving, nobody.Dialing(trust.ProtocolRaft)); serverErr == nil ||
+		!strings.Contains(serverErr.Error(), "certificate of a server of this cluster") {
 		t.Errorf("Raft without a certificate: %v", serverErr)
 	}
 	if got, serverErr, clientErr := handshake(t, serving, nobody.Dialing("h2")); serverErr != nil || clientErr != nil || got != "h2" {
@@ -99,7 +100,8 @@ func TestRaftRequiresACertificateOfTheCluster(t *testing.T) {
 func TestAServerWithAnotherCAIsRefused(t *testing.T) {
 	ring, other := newRing(t), newRing(t)
 	impostor := identity(t, other, "s-1")
-	if _, _, clientErr := handshake(t, impostor.Serving(), identity(t, ring, "s-2").Dialing(trust.ProtocolRaft)); clientErr == nil || !strings.Contains(clientErr.Error(), "unknown authority") {
+	if _, _, clientErr := handshake(t, impostor.Serving(), identity(t, ring, "s-2").Dialing(trust.ProtocolRaft)); clientErr == nil ||
+		!strings.Contains(clientErr.Error(), "unknown authority") {
 		t.Errorf("a server of another cluster is trusted: %v", clientErr)
 	}
 }

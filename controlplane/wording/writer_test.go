@@ -16,7 +16,8 @@ import (
 	"github.com/tunemesh/tunemesh/test/memnet"
 )
 
-var findings = []api.AdviceFinding{{Rule: "overfitting", Message: "the validation loss rises since epoch 3", Fix: "lower training.epochs to 3; ask ann@shop.com", ConfigPatch: json.RawMessage(`{"training":{"epochs":3}}`)}}
+var findings = []api.AdviceFinding{{Rule: "overfitting", Message: "the validation loss rises since epoch 3",
+	Fix: "lower training.epochs to 3; ask ann@shop.com", ConfigPatch: json.RawMessage(`{"training":{"epochs":3}}`)}}
 
 // server responds like Ollama, piece by piece. The tests run on simulated time, which also finds leaked goroutines.
 func server(t *testing.T, say func(w http.ResponseWriter, r *http.Request, request string)) (*wording.Writer, *atomic.Int64) {

@@ -31,14 +31,18 @@ func render(t *testing.T, values ...string) (string, error) {
 
 // Each object that the chart can make has only fields that Kubernetes knows.
 func TestTheChartIsValid(t *testing.T) {
-	text, err := render(t, "s3.endpoint=minio:9000", "s3.publicEndpoint=s3.example.org:443", "s3.tls=true", "servers.count=5", "servers.storageClass=fast", "api.ollamaURL=http://ollama:11434",
-		"launcher.enabled=true", "launcher.stage.priorityClassName=low", "launcher.stage.nodeSelector.pool=gpu", "ingress.enabled=true", "ingress.host=tunemesh.example.org", "ingress.tlsSecret=tls",
-		"agents.gpu.replicas=2", "agents.gpu.nodeSelector.pool=gpu", "agents.gpu.tolerations[0].operator=Exists", "agents.all.kind=DaemonSet", "agents.all.resources.requests.cpu=1", "agents.all.resources.limits.cpu=2",
+	text, err := render(t, "s3.endpoint=minio:9000", "s3.publicEndpoint=s3.example.org:443",
+		"s3.tls=true", "servers.count=5", "servers.storageClass=fast", "api.ollamaURL=http://ollama:11434",
+		"launcher.enabled=true", "launcher.stage.priorityClassName=low", "launcher.stage.nodeSelector.pool=gpu",
+		"ingress.enabled=true", "ingress.host=tunemesh.example.org", "ingress.tlsSecret=tls",
+		"agents.gpu.replicas=2", "agents.gpu.nodeSelector.pool=gpu", "agents.gpu.tolerations[0].operator=Exists",
+		"agents.all.kind=DaemonSet", "agents.all.resources.requests.cpu=1", "agents.all.resources.limits.cpu=2",
 		"networkPolicy.apiFrom[0].ipBlock.cidr=10.0.0.0/8")
 	if err != nil {
 		t.Fatalf("helm: %v\n%s", err, text)
 	}
-	cmd := exec.Command("go", "run", kubeconform, "-strict", "-summary", "-schema-location", schemas(t)+"/{{.ResourceKind}}{{.KindSuffix}}.json")
+	cmd := exec.Command("go", "run", kubeconform, "-strict", "-summary",
+		"-schema-location", schemas(t)+"/{{.ResourceKind}}{{.KindSuffix}}.json")
 	cmd.Stdin = strings.NewReader(text)
 	out, err := cmd.CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "Skipped: 0") {

@@ -65,7 +65,8 @@ func addFlaws(r *rand.Rand, t Ticket) Ticket {
 	}
 	if chance(r, 0.04) && strings.TrimSpace(t.Category) != "" {
 		c := t.Category
-		t.Category = pick(r, []string{c + " ", " " + c, strings.ToUpper(c), upperFirst(c), upperFirst(c), strings.ReplaceAll(c, " ", "_"), strings.ReplaceAll(c, "-", " ")})
+		t.Category = pick(r, []string{c + " ", " " + c, strings.ToUpper(c), upperFirst(c),
+			upperFirst(c), strings.ReplaceAll(c, " ", "_"), strings.ReplaceAll(c, "-", " ")})
 	}
 	return t
 }

@@ -84,7 +84,8 @@ func slot(r *rand.Rand, name string) string {
 func email(r *rand.Rand) string {
 	first, last := strings.ToLower(pick(r, words.Get("first name"))), strings.ToLower(pick(r, words.Get("last name")))
 	first, last = ascii(first), ascii(last)
-	return pick(r, []string{first + "." + last, first[:1] + last, first + fmt.Sprint(r.IntN(99))}) + "@" + pick(r, []string{"example.com", "example.org", "example.net", "mail.example.com"})
+	return pick(r, []string{first + "." + last, first[:1] + last, first + fmt.Sprint(r.IntN(99))}) +
+		"@" + pick(r, []string{"example.com", "example.org", "example.net", "mail.example.com"})
 }
 
 func phone(r *rand.Rand) string {

@@ -34,10 +34,12 @@ func Clean(ctx context.Context, name string, data []byte, config contract.Config
 		in, out = out, nil
 	}
 	if in == nil {
-		return p, nil, &contract.Error{Class: contract.ClassBadInput, Code: "NO_TEXT", File: name, Message: "there is no column with single texts to compare", Hint: "conversations cannot be cleaned yet; tunemesh dataset check lists their problems"}
+		return p, nil, &contract.Error{Class: contract.ClassBadInput, Code: "NO_TEXT", File: name,
+			Message: "there is no column with single texts to compare", Hint: "conversations cannot be cleaned yet; tunemesh dataset check lists their problems"}
 	}
 	propose := func(rule string, i int, sure float64, better, format string, args ...any) Proposal {
-		q := Proposal{Rule: rule, Row: s.numbers[i], Reason: fmt.Sprintf(format, args...), Confidence: round2(sure), Text: profile.Example(in.cells[i]), Better: better}
+		q := Proposal{Rule: rule, Row: s.numbers[i], Reason: fmt.Sprintf(format, args...),
+			Confidence: round2(sure), Text: profile.Example(in.cells[i]), Better: better}
 		if out != nil {
 			q.Label = profile.Example(out.cells[i])
 		}
@@ -53,12 +55,14 @@ func Clean(ctx context.Context, name string, data []byte, config contract.Config
 			continue // two answers to one question are no duplicates
 		}
 		gone[d.row] = true
-		list = append(list, propose("near_duplicate", d.row, d.alike, "", "says nearly the same as row %d (%.0f %% alike)", s.numbers[d.of], 100*d.alike))
+		list = append(list,
+			propose("near_duplicate", d.row, d.alike, "", "says nearly the same as row %d (%.0f %% alike)", s.numbers[d.of], 100*d.alike))
 	}
 	if p.Task == "classification" && out != nil {
 		for _, w := range doubtfulLabels(in.cells, out.cells) {
 			if !gone[w.row] {
-				list = append(list, propose("wrong_label", w.row, w.sure, w.better, "is probably %q: a classifier that was trained on the other rows is %.0f %% sure", w.better, 100*w.sure))
+				list = append(list,
+					propose("wrong_label", w.row, w.sure, w.better, "is probably %q: a classifier that was trained on the other rows is %.0f %% sure", w.better, 100*w.sure))
 			}
 		}
 	}

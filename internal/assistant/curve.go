@@ -17,7 +17,9 @@ type curve struct {
 }
 
 func curveOf(points []api.MetricPoint) curve {
-	c := curve{points: slices.DeleteFunc(slices.Clone(points), func(p api.MetricPoint) bool { return math.IsNaN(p.Value) || math.IsInf(p.Value, 0) })}
+	c := curve{points: slices.DeleteFunc(slices.Clone(points), func(p api.MetricPoint) bool {
+		return math.IsNaN(p.Value) || math.IsInf(p.Value, 0)
+	})}
 	n := len(c.points)
 	if n == 0 {
 		return c

@@ -39,7 +39,8 @@ func Detect(ctx context.Context, name string, data []byte) (api.TaskAdvice, erro
 		return api.TaskAdvice{}, ctx.Err()
 	}
 	s := rowsOf(p, name, data)
-	found := task{name: p.Task, input: p.Roles.Input.Column, target: p.Roles.Target.Column, rule: "columns", why: p.TaskWhy, sure: certainty(p)}
+	found := task{name: p.Task, input: p.Roles.Input.Column,
+		target: p.Roles.Target.Column, rule: "columns", why: p.TaskWhy, sure: certainty(p)}
 	if p.Roles.Messages.Column != "" {
 		found.input = p.Roles.Messages.Column
 	}
@@ -51,8 +52,9 @@ func Detect(ctx context.Context, name string, data []byte) (api.TaskAdvice, erro
 		found = task{}
 	}
 	if one, other := s.rivals(); one != nil && found.name != profile.Preference {
-		return s.unfit(profile.Preference, &contract.Error{Code: "NO_PREFERENCE", Message: fmt.Sprintf("%q and %q are two answers to the same question, and no column says by its name which one is better", one.name, other.name),
-			Hint: "write the better answer of each row into a column chosen, and the other one into a column rejected"}), nil
+		return s.unfit(profile.Preference, &contract.Error{Code: "NO_PREFERENCE",
+			Message: fmt.Sprintf("%q and %q are two answers to the same question, and no column says by its name which one is better", one.name, other.name),
+			Hint:    "write the better answer of each row into a column chosen, and the other one into a column rejected"}), nil
 	}
 	if better := s.correct(found); better.name != "" {
 		c := config
@@ -69,7 +71,8 @@ func Detect(ctx context.Context, name string, data []byte) (api.TaskAdvice, erro
 	if found.name == "" {
 		return unclear(refused, err), nil
 	}
-	out := api.TaskAdvice{TaskType: found.name, Confidence: round2(found.sure), InputColumn: found.input, TargetColumn: found.target, Language: s.language(found)}
+	out := api.TaskAdvice{TaskType: found.name, Confidence: round2(found.sure),
+		InputColumn: found.input, TargetColumn: found.target, Language: s.language(found)}
 	settings := map[string]any{"task": found.name}
 	if found.rule != "columns" { // otherwise a job finds them itself
 		for key, column := range map[string]string{"text_column": found.input, "label_column": found.target} {
@@ -80,11 +83,13 @@ func Detect(ctx context.Context, name string, data []byte) (api.TaskAdvice, erro
 	}
 	out.ConfigPatch = contract.Patch(settings)
 	columns := slices.DeleteFunc([]string{found.input, found.target}, func(c string) bool { return c == "" })
-	first := api.AdviceFinding{Rule: found.rule, Message: fmt.Sprintf("the data are for %s: %s", describeTask(found.name), found.why), Confidence: out.Confidence,
+	first := api.AdviceFinding{Rule: found.rule,
+		Message: fmt.Sprintf("the data are for %s: %s", describeTask(found.name), found.why), Confidence: out.Confidence,
 		Evidence: api.AdviceEvidence{Columns: columns}, ConfigPatch: out.ConfigPatch}
 	out.Findings = append([]api.AdviceFinding{first}, s.problems(found)...)
 	for _, w := range p.Warnings {
-		out.Findings = append(out.Findings, api.AdviceFinding{Rule: strings.ToLower(w.Code), Message: w.Message, Fix: w.Hint, Confidence: 0.9, Evidence: columnEvidence(w.Column)})
+		out.Findings = append(out.Findings,
+			api.AdviceFinding{Rule: strings.ToLower(w.Code), Message: w.Message, Fix: w.Hint, Confidence: 0.9, Evidence: columnEvidence(w.Column)})
 	}
 	out.Text = Plain(out.Findings)
 	return out, nil
@@ -139,9 +144,11 @@ func OfPreview(p *contract.Preview) api.TaskAdvice {
 	out.Language = Language(texts)
 	out.ConfigPatch = contract.Patch(map[string]any{"task": p.Task})
 	columns := slices.DeleteFunc([]string{p.InputColumn, p.LabelColumn, p.ContextColumn}, func(c string) bool { return c == "" })
-	out.Findings = []api.AdviceFinding{{Rule: "columns", Message: fmt.Sprintf("the data are for %s: %s", describeTask(p.Task), p.TaskWhy), Confidence: out.Confidence, Evidence: api.AdviceEvidence{Columns: columns}, ConfigPatch: out.ConfigPatch}}
+	out.Findings = []api.AdviceFinding{{Rule: "columns", Message: fmt.Sprintf("the data are for %s: %s", describeTask(p.Task), p.TaskWhy),
+		Confidence: out.Confidence, Evidence: api.AdviceEvidence{Columns: columns}, ConfigPatch: out.ConfigPatch}}
 	for _, f := range p.Faults {
-		finding := api.AdviceFinding{Rule: strings.ToLower(f.Code), Message: "a job would fail: " + f.Message, Fix: f.Hint, Confidence: 0.95, Evidence: columnEvidence(f.Column)}
+		finding := api.AdviceFinding{Rule: strings.ToLower(f.Code), Message: "a job would fail: " + f.Message,
+			Fix: f.Hint, Confidence: 0.95, Evidence: columnEvidence(f.Column)}
 		if f.Row > 0 {
 			finding.Evidence.Rows = []int64{f.Row}
 		}
@@ -178,7 +185,8 @@ func columnEvidence(name string) api.AdviceEvidence {
 func unclear(refused *contract.Error, err error) api.TaskAdvice {
 	f := api.AdviceFinding{Rule: "unreadable", Message: fmt.Sprint(err), Confidence: 0.9}
 	if refused != nil {
-		f = api.AdviceFinding{Rule: strings.ToLower(refused.Code), Message: refused.Message, Fix: refused.Hint, Confidence: 0.9, Evidence: columnEvidence(refused.Column)}
+		f = api.AdviceFinding{Rule: strings.ToLower(refused.Code), Message: refused.Message,
+			Fix: refused.Hint, Confidence: 0.9, Evidence: columnEvidence(refused.Column)}
 		if refused.Row > 0 {
 			f.Evidence.Rows = []int64{refused.Row}
 		}

@@ -193,7 +193,8 @@ func (r raised) found(lines []Line) found {
 	if r.message != "" {
 		what += ": " + r.message
 	}
-	f := found{rank: failure, last: r.line, process: r.process, finding: api.AdviceFinding{Rule: "exception", Message: "the program ended with " + what, Fix: "the lines above the error show where in the program it happened", Confidence: 0.5}}
+	f := found{rank: failure, last: r.line, process: r.process, finding: api.AdviceFinding{Rule: "exception",
+		Message: "the program ended with " + what, Fix: "the lines above the error show where in the program it happened", Confidence: 0.5}}
 	if r.place != "" {
 		f.finding.Fix = "look at " + r.place + ", where it happened"
 	}
@@ -232,7 +233,9 @@ func lastError(lines []Line) (found, bool) {
 	}
 	if last >= 0 {
 		l := lines[last]
-		f := found{rank: waiting, last: last, finding: api.AdviceFinding{Rule: "unknown_error", Message: "the log ends with an error that no rule knows: " + strings.TrimSpace(l.said), Fix: "the lines before it often say more", Confidence: 0.3}}
+		f := found{rank: waiting, last: last, finding: api.AdviceFinding{Rule: "unknown_error",
+			Message: "the log ends with an error that no rule knows: " + strings.TrimSpace(l.said),
+			Fix:     "the lines before it often say more", Confidence: 0.3}}
 		cite(&f.finding.Evidence, l)
 		return f, true
 	}

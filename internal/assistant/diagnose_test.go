@@ -30,7 +30,8 @@ Traceback (most recent call last):
   File "/opt/venv/lib/python3.11/site-packages/transformers/trainer.py", line 2245, in train
     return inner()
 RuntimeError: accuracy fell below the floor`)
-	if rule != "exception" || !strings.HasSuffix(message, "RuntimeError: accuracy fell below the floor") || !strings.Contains(fix, "/srv/callbacks.py, line 19") || sure > 0.5 {
+	if rule != "exception" || !strings.HasSuffix(message, "RuntimeError: accuracy fell below the floor") ||
+		!strings.Contains(fix, "/srv/callbacks.py, line 19") || sure > 0.5 {
 		t.Errorf("%s (%v): %s; %s", rule, sure, message, fix)
 	}
 }

@@ -107,7 +107,8 @@ func (r Run) tooFast(train, eval curve) (api.AdviceFinding, bool) {
 	if n := len(eval.points); n >= 2 { // the same samples each time, so the comparison is fair
 		// A model that learns its rows by heart gets worse there, too, but not on the rows themselves.
 		if first, last := eval.points[0], eval.points[n-1]; last.Value > 1.03*first.Value && train.end > 0.9*first.Value {
-			f.Message, f.Evidence = fmt.Sprintf("the learning rate is too high: the model has become worse, with a validation loss of %.2f %s and %.2f at the end", first.Value, moment(first), last.Value), at(first, last)
+			f.Message, f.Evidence = fmt.Sprintf("the learning rate is too high: the model has become worse, with a validation loss of %.2f %s and %.2f at the end",
+				first.Value, moment(first), last.Value), at(first, last)
 			return f, true
 		}
 	}
@@ -127,12 +128,14 @@ func (r Run) tooFast(train, eval curve) (api.AdviceFinding, bool) {
 	}
 	if top := train.peak(first); top >= 0 && len(train.spikes()) == 0 {
 		p := train.points[top]
-		f.Message, f.Evidence = fmt.Sprintf("the learning rate is too high: the loss first rose from %.2f to %.2f at step %d", train.points[0].Value, p.Value, p.Step), at(p)
+		f.Message, f.Evidence = fmt.Sprintf("the learning rate is too high: the loss first rose from %.2f to %.2f at step %d",
+			train.points[0].Value, p.Value, p.Step), at(p)
 		f.Confidence = 0.75
 		return f, true
 	}
 	if train.rough() > 0.3 && train.drop() < 0.25 {
-		f.Message, f.Evidence = fmt.Sprintf("the learning rate is probably too high: the loss jumps up and down around %.2f and does not fall", train.end), at(train.points[len(train.points)-1])
+		f.Message, f.Evidence = fmt.Sprintf("the learning rate is probably too high: the loss jumps up and down around %.2f and does not fall", train.end),
+			at(train.points[len(train.points)-1])
 		f.Confidence = 0.6
 		return f, true
 	}
@@ -141,10 +144,12 @@ func (r Run) tooFast(train, eval curve) (api.AdviceFinding, bool) {
 
 // stuck recognizes a loss that has not fallen.
 func (r Run) stuck(train, eval curve) (api.AdviceFinding, bool) {
-	f := api.AdviceFinding{Rule: "plateau", Fix: "raise the learning rate; if that does not help, the answers may not follow from the texts", Confidence: 0.85, ConfigPatch: contract.Patch(r.Settings.faster())}
+	f := api.AdviceFinding{Rule: "plateau", Fix: "raise the learning rate; if that does not help, the answers may not follow from the texts",
+		Confidence: 0.85, ConfigPatch: contract.Patch(r.Settings.faster())}
 	for _, n := range r.Notes {
 		if n.Code == contract.CodeLossFlat {
-			f.Message, f.Evidence = "the training run has reached a plateau: "+n.Message, api.AdviceEvidence{Events: events(n.Event), Steps: steps(n.Step)}
+			f.Message, f.Evidence = "the training run has reached a plateau: "+n.Message,
+				api.AdviceEvidence{Events: events(n.Event), Steps: steps(n.Step)}
 			return f, true
 		}
 	}
@@ -154,7 +159,8 @@ func (r Run) stuck(train, eval curve) (api.AdviceFinding, bool) {
 	flat := len(train.points) >= enoughPoints && math.Abs(train.drop()) < 0.04
 	if len(eval.points) >= 2 { // the same samples each time, so small changes are real
 		first, last := eval.points[0].Value, eval.points[len(eval.points)-1].Value
-		flat = (flat || len(train.points) < enoughPoints || math.Abs(train.drop()) < max(0.15, 1.2*train.rough())) && math.Abs(first-last) < 0.01*first
+		flat = (flat || len(train.points) < enoughPoints || math.Abs(train.drop()) < max(0.15, 1.2*train.rough())) &&
+			math.Abs(first-last) < 0.01*first
 	}
 	if !flat {
 		return f, false
@@ -217,9 +223,10 @@ func (r Run) noisy() (api.AdviceFinding, bool) {
 			continue
 		}
 		if other := n.Share / (n.Share + same); other >= noisyShare {
-			return api.AdviceFinding{Rule: "noisy_labels", Confidence: round2(min(0.6+other, 0.95)), Evidence: api.AdviceEvidence{Events: events(n.Event), Rows: few(n.Rows)},
-				Message: fmt.Sprintf("the labels are noisy, which limits what the model can learn: %s, that is %.0f %% of the texts that occur again", n.Message, 100*other),
-				Fix:     "tunemesh dataset clean --suggest shows the labels that are probably wrong"}, true
+			return api.AdviceFinding{Rule: "noisy_labels", Confidence: round2(min(0.6+other, 0.95)),
+				Evidence: api.AdviceEvidence{Events: events(n.Event), Rows: few(n.Rows)},
+				Message:  fmt.Sprintf("the labels are noisy, which limits what the model can learn: %s, that is %.0f %% of the texts that occur again", n.Message, 100*other),
+				Fix:      "tunemesh dataset clean --suggest shows the labels that are probably wrong"}, true
 		}
 	}
 	return api.AdviceFinding{}, false

@@ -28,7 +28,8 @@ func Sentence(text string) string {
 		return ""
 	}
 	first, rest := text[:1], text[1:]
-	if word, _, _ := strings.Cut(text, " "); strings.ToLower(word) == word && !strings.ContainsAny(word, "._=/") && !strings.HasPrefix(word, "tunemesh") {
+	if word, _, _ := strings.Cut(text, " "); strings.ToLower(word) == word &&
+		!strings.ContainsAny(word, "._=/") && !strings.HasPrefix(word, "tunemesh") {
 		first = strings.ToUpper(first)
 	}
 	if !strings.ContainsAny(text[len(text)-1:], ".!?") {

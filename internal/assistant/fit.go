@@ -50,7 +50,8 @@ func (r Run) fit(train, eval curve, outcome string) api.AdviceFinding {
 		whole := first - eval.points[n-1].Value
 		k := max(1, (n-1)/4) // the last quarter, at least one evaluation
 		switch {
-		case untrained && !eval.settled() && (whole < 0.06*first || eval.points[n-1].Step < fewSteps && whole < 0.3*first): // it has hardly begun to learn
+		case untrained && !eval.settled() &&
+			(whole < 0.06*first || eval.points[n-1].Step < fewSteps && whole < 0.3*first): // it has hardly begun to learn
 			left = 0.25
 		case n >= 3 || !untrained:
 			left = (eval.points[n-1-k].Value - eval.points[n-1].Value) / whole
@@ -81,7 +82,8 @@ func (r Run) fit(train, eval curve, outcome string) api.AdviceFinding {
 		return f
 	}
 	if left > unfinished {
-		return api.AdviceFinding{Rule: "learning", Confidence: 0.85, Evidence: at(c.points[0], last), Message: fmt.Sprintf("the training run is going well: the loss has fallen from %.3f to %.3f and is still falling", c.first(), c.end)}
+		return api.AdviceFinding{Rule: "learning", Confidence: 0.85, Evidence: at(c.points[0], last),
+			Message: fmt.Sprintf("the training run is going well: the loss has fallen from %.3f to %.3f and is still falling", c.first(), c.end)}
 	}
 	f := api.AdviceFinding{Rule: "converged", Confidence: round2(min(0.9-left, 0.95)), Evidence: at(c.points[0], last),
 		Message: fmt.Sprintf("the training run %s: the loss fell from %.3f to %.3f and has become flat", outcome, c.first(), c.end)}

@@ -41,8 +41,10 @@ func (s *sample) correct(found task) task {
 	in, out := s.column(found.input), s.column(found.target)
 	switch found.name {
 	case "qa", "chat", "summarization", "completion":
-		if in != nil && out != nil && in != out && out.isLabel() && out.words <= 2.5 && out.distinct <= max(2, out.filled/2) && in.distinct > out.distinct {
-			return task{"classification", in.name, out.name, "repeated_answers", fmt.Sprintf("%q has only %d different values in %d rows", out.name, out.distinct, out.filled), 0.8}
+		if in != nil && out != nil && in != out && out.isLabel() && out.words <= 2.5 &&
+			out.distinct <= max(2, out.filled/2) && in.distinct > out.distinct {
+			return task{"classification", in.name, out.name, "repeated_answers",
+				fmt.Sprintf("%q has only %d different values in %d rows", out.name, out.distinct, out.filled), 0.8}
 		}
 	}
 	if found.name != "completion" || in != nil && out != nil {
@@ -112,17 +114,20 @@ func (s *sample) guess() task {
 				best, score = c, n
 			}
 		}
-		return task{"classification", main.name, best.name, "repeated_values", fmt.Sprintf("%q has %d different short values in %d rows", best.name, best.distinct, best.filled), 0.8}
+		return task{"classification", main.name, best.name, "repeated_values",
+			fmt.Sprintf("%q has %d different short values in %d rows", best.name, best.distinct, best.filled), 0.8}
 	}
 	spans = slices.DeleteFunc(spans, func(c *column) bool { return c.part() == "headline" })
 	for _, c := range spans {
 		if quoted := share(main, c, quotes); quoted > 0.7 {
-			return task{"extraction", main.name, c.name, "quoted_answers", fmt.Sprintf("%.0f %% of the values in %q are parts of the texts in %q", 100*quoted, c.name, main.name), 0.75}
+			return task{"extraction", main.name, c.name, "quoted_answers",
+				fmt.Sprintf("%.0f %% of the values in %q are parts of the texts in %q", 100*quoted, c.name, main.name), 0.75}
 		}
 	}
 	spans = slices.DeleteFunc(spans, func(c *column) bool { return profile.Metadata(c.name) })
 	if len(texts) == 1 && len(spans) == 1 && main.questions > 0.6 {
-		return task{"qa", main.name, spans[0].name, "questions", fmt.Sprintf("%q has questions, and %q short answers", main.name, spans[0].name), 0.8}
+		return task{"qa", main.name, spans[0].name, "questions",
+			fmt.Sprintf("%q has questions, and %q short answers", main.name, spans[0].name), 0.8}
 	}
 	if len(texts) == 1 && len(spans) == 0 {
 		return task{"completion", "", main.name, "only_text", fmt.Sprintf("%q is the only column with text", main.name), 0.8}
@@ -186,7 +191,8 @@ func (s *sample) pair(texts []*column) task {
 		return task{"summarization", main.name, summary.name, "local_names", fmt.Sprintf("%q is a summary by its name", summary.name), 0.9}
 	}
 	if user != nil && reply != nil {
-		return task{"chat", user.name, reply.name, "local_names", fmt.Sprintf("%q and %q are the sides of a conversation by their names", user.name, reply.name), 0.9}
+		return task{"chat", user.name, reply.name, "local_names",
+			fmt.Sprintf("%q and %q are the sides of a conversation by their names", user.name, reply.name), 0.9}
 	}
 	if question != nil {
 		if answer == nil { // the other column, or of two the shorter one: the longer one is the context
@@ -196,11 +202,13 @@ func (s *sample) pair(texts []*column) task {
 				}
 			}
 		}
-		return task{"qa", question.name, answer.name, "questions", fmt.Sprintf("%.0f %% of the values in %q are questions", 100*question.questions, question.name), 0.85}
+		return task{"qa", question.name, answer.name, "questions",
+			fmt.Sprintf("%.0f %% of the values in %q are questions", 100*question.questions, question.name), 0.85}
 	}
 	for _, c := range texts[1:] {
 		if said := share(main, c, repeats); said > 0.5 {
-			return task{"summarization", main.name, c.name, "shorter_text", fmt.Sprintf("%q says in fewer words what %q says, in %.0f %% of the rows", c.name, main.name, 100*said), 0.8}
+			return task{"summarization", main.name, c.name, "shorter_text",
+				fmt.Sprintf("%q says in fewer words what %q says, in %.0f %% of the rows", c.name, main.name, 100*said), 0.8}
 		}
 	}
 	if len(texts) == 2 {

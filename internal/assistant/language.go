@@ -30,8 +30,10 @@ var scripts = []struct {
 	code  string
 	table *unicode.RangeTable
 }{
-	{"ja", unicode.Hiragana}, {"ja", unicode.Katakana}, {"ko", unicode.Hangul}, {"zh", unicode.Han}, {"ru", unicode.Cyrillic}, {"ar", unicode.Arabic},
-	{"he", unicode.Hebrew}, {"el", unicode.Greek}, {"hi", unicode.Devanagari}, {"th", unicode.Thai}, {"bn", unicode.Bengali}, {"ta", unicode.Tamil},
+	{"ja", unicode.Hiragana}, {"ja", unicode.Katakana}, {"ko", unicode.Hangul},
+	{"zh", unicode.Han}, {"ru", unicode.Cyrillic}, {"ar", unicode.Arabic},
+	{"he", unicode.Hebrew}, {"el", unicode.Greek}, {"hi", unicode.Devanagari},
+	{"th", unicode.Thai}, {"bn", unicode.Bengali}, {"ta", unicode.Tamil},
 }
 
 // Language returns the ISO 639-1 code of the language that most of the texts are in, or "" if it is

@@ -38,7 +38,8 @@ func TestRedactChangesNothingButPersonalData(t *testing.T) {
 	}
 	for what, test := range tests {
 		t.Run(what, func(t *testing.T) {
-			got, done, err := Redact(t.Context(), test.name, []byte(test.in), finder(map[string]string{"Anna Lee": "person", "Paris": "place", "anna.lee": "person"}))
+			got, done, err := Redact(t.Context(), test.name, []byte(test.in),
+				finder(map[string]string{"Anna Lee": "person", "Paris": "place", "anna.lee": "person"}))
 			if err != nil {
 				t.Fatal(err)
 			}

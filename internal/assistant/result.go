@@ -21,7 +21,8 @@ func (r Run) weigh(findings []api.AdviceFinding) []api.AdviceFinding {
 	if what == "" {
 		return findings
 	}
-	f := api.AdviceFinding{Rule: string(r.Result.Outcome), Message: what, Fix: r.Result.Cause, Confidence: 0.95, ConfigPatch: contract.Patch(r.Result.Settings)}
+	f := api.AdviceFinding{Rule: string(r.Result.Outcome), Message: what,
+		Fix: r.Result.Cause, Confidence: 0.95, ConfigPatch: contract.Patch(r.Result.Settings)}
 	for _, n := range r.Notes {
 		if n.Code == contract.CodeModelCollapsed {
 			f.Evidence.Events = events(n.Event)

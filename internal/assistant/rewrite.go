@@ -52,7 +52,8 @@ type fileRow struct {
 func openFile(p profile.Profile, name string, data []byte) (*dataFile, error) {
 	f := p.Format
 	if f.Kind != table.CSV && f.Kind != table.TSV && f.Kind != table.JSONL || f.Compression != "" || f.Encoding != "" {
-		return nil, &contract.Error{Class: contract.ClassUnsupported, Code: "UNSUPPORTED_FORMAT", File: name, Message: "only CSV, TSV and JSONL files in UTF-8 can be rewritten, and this is " + f.String(), Hint: "convert it first"}
+		return nil, &contract.Error{Class: contract.ClassUnsupported, Code: "UNSUPPORTED_FORMAT", File: name,
+			Message: "only CSV, TSV and JSONL files in UTF-8 can be rewritten, and this is " + f.String(), Hint: "convert it first"}
 	}
 	r, err := table.Open(bytes.NewReader(data), p.OptionsAgain(name, contract.Config{}.WithDefaults()))
 	if err != nil {

@@ -76,14 +76,16 @@ func Suggest(d Data, earlier []Earlier, fixed contract.Config) []api.AdviceFindi
 	}
 	for _, e := range earlier { // the newest first
 		if e.Diverged && e.LearningRate > 0 {
-			add(choice{"earlier_job", "training.learning_rate", fmt.Sprintf("with %v the loss exploded in job %s", e.LearningRate, e.JobID), contract.TwoDigits(e.LearningRate / 3), []string{e.JobID}})
+			add(choice{"earlier_job", "training.learning_rate", fmt.Sprintf("with %v the loss exploded in job %s", e.LearningRate, e.JobID),
+				contract.TwoDigits(e.LearningRate / 3), []string{e.JobID}})
 			break
 		}
 	}
 	last := choice{rule, "training.epochs", whyEpochs, epochs, nil}
 	for _, e := range earlier {
 		if e.BestEpoch > 0 && e.BestEpoch < float64(e.Epochs)-0.5 {
-			last = choice{"earlier_job", "training.epochs", fmt.Sprintf("job %s was best after epoch %.0f of %d on the same data", e.JobID, math.Ceil(e.BestEpoch), e.Epochs), int(math.Ceil(e.BestEpoch)) + 1, []string{e.JobID}}
+			last = choice{"earlier_job", "training.epochs", fmt.Sprintf("job %s was best after epoch %.0f of %d on the same data",
+				e.JobID, math.Ceil(e.BestEpoch), e.Epochs), int(math.Ceil(e.BestEpoch)) + 1, []string{e.JobID}}
 			epochs = int(math.Ceil(e.BestEpoch)) + 1
 			break
 		}

@@ -111,7 +111,8 @@ func following(lines []Line, process string) string {
 // words returns the lines of the exception's message.
 func (r raised) words(lines []Line) []Line {
 	end := r.line + 1
-	for end < min(len(lines), r.line+5) && lines[end].process == r.process && lines[end].kind == plain && !traceback.MatchString(lines[end].said) && !fails.MatchString(lines[end].said) {
+	for end < min(len(lines), r.line+5) && lines[end].process == r.process && lines[end].kind == plain &&
+		!traceback.MatchString(lines[end].said) && !fails.MatchString(lines[end].said) {
 		end++
 	}
 	return lines[r.line:end]

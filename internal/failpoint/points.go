@@ -114,12 +114,14 @@ const (
 // All lists every point.
 func All() []Point {
 	return []Point{
-		AfterPromiseWritten, BeforeBootstrap, BeforeCommandLogged, AfterCommandApplied, AfterEntriesWritten, BeforeEntryApplied, AfterEntryApplied,
+		AfterPromiseWritten, BeforeBootstrap, BeforeCommandLogged,
+		AfterCommandApplied, AfterEntriesWritten, BeforeEntryApplied, AfterEntryApplied,
 		BeforeSnapshotNamed, BeforeLogTrimmed, AfterStateRestored, AfterBackupRead, AfterElection,
 		AfterPlacement, BeforeReportLogged, AfterReportAccepted, BeforeTransitionStored, AfterTransitionStored, AfterLinesStored,
 		AfterArtifactsPublished, AfterArchiveStored, AfterArchiveRecorded, BeforeTransitionsTrimmed, AfterDatasetStored, AfterFilesDeleted,
 		AfterAttemptRecorded, BeforeStageStart, AfterStageStart, AfterStageFound, AfterStageAdopted, AfterLinesAcknowledged,
-		AfterCheckpointUploaded, AfterCheckpointReported, BeforeCheckpointRestored, AfterStageEnd, AfterFileUploaded, AfterArtifactsUploaded, BeforeReportSent,
+		AfterCheckpointUploaded, AfterCheckpointReported, BeforeCheckpointRestored,
+		AfterStageEnd, AfterFileUploaded, AfterArtifactsUploaded, BeforeReportSent,
 		BeforeAttemptDeleted, BetweenSpoolMoves, AfterSpoolKept,
 		AfterStartClaimed, AfterCommandStart, AfterCommandEnd, DuringCheckpointSeal, BeforeCheckpointNamed, BeforeResultWritten,
 	}

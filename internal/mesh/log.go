@@ -27,7 +27,8 @@ func (l logWriter) Write(p []byte) (int, error) {
 	}
 	text := bytes.TrimSpace(p)
 	level := slog.LevelDebug
-	for prefix, lv := range map[string]slog.Level{"[ERR] ": slog.LevelWarn, "[WARN] ": slog.LevelInfo, "[INFO] ": slog.LevelDebug, "[DEBUG] ": slog.LevelDebug} {
+	for prefix, lv := range map[string]slog.Level{"[ERR] ": slog.LevelWarn,
+		"[WARN] ": slog.LevelInfo, "[INFO] ": slog.LevelDebug, "[DEBUG] ": slog.LevelDebug} {
 		if rest, ok := bytes.CutPrefix(text, []byte(prefix)); ok {
 			text, level = rest, lv
 			break

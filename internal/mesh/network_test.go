@@ -53,7 +53,8 @@ var _ memberlist.Transport = (*host)(nil)
 func (n *network) addHost(name string) *host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	h := &host{on: n, name: name, ip: net.IPv4(10, 0, byte(len(n.hosts)>>8), byte(len(n.hosts)+1)), packets: make(chan *memberlist.Packet, 1024), streams: make(chan net.Conn, 64), gone: make(chan struct{})}
+	h := &host{on: n, name: name, ip: net.IPv4(10, 0, byte(len(n.hosts)>>8), byte(len(n.hosts)+1)),
+		packets: make(chan *memberlist.Packet, 1024), streams: make(chan net.Conn, 64), gone: make(chan struct{})}
 	n.hosts[h.address()], h.advertised = h, h.ip
 	return h
 }

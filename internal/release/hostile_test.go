@@ -51,7 +51,9 @@ func TestAServerThatAnswersGarbageOrNothingIsRefused(t *testing.T) {
 			_ = http.NewResponseController(w).Flush()
 			<-r.Context().Done()
 		}, "has sent nothing for"},
-		"a redirect to the release": {func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, good+r.URL.Path, http.StatusFound) }, ""},
+		"a redirect to the release": {func(w http.ResponseWriter, r *http.Request) {
+			http.Redirect(w, r, good+r.URL.Path, http.StatusFound)
+		}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -228,6 +228,7 @@ func testFile(j api.JobDetail, split string) string {
 
 func sameSplit(c api.Comparison) bool {
 	return len(c.Data) == 0 && !slices.ContainsFunc(c.Settings, func(d api.Difference) bool {
-		return d.Name == "seed" || strings.HasPrefix(d.Name, "preprocessing.") || strings.HasSuffix(d.Name, "_column") || d.Name == "evaluation.max_samples"
+		return d.Name == "seed" || strings.HasPrefix(d.Name, "preprocessing.") ||
+			strings.HasSuffix(d.Name, "_column") || d.Name == "evaluation.max_samples"
 	})
 }

@@ -15,7 +15,8 @@ func job(id, config, testFile string, accuracy, half float64) api.JobDetail {
 	return api.JobDetail{
 		Job: api.Job{JobSpec: api.JobSpec{ID: id, DatasetID: "ds_1", Config: json.RawMessage(config)}, State: api.JobSucceeded, Model: "mini"},
 		Stages: []api.Stage{
-			{State: api.StageSucceeded, Artifacts: []api.Artifact{{Name: "test.jsonl", SHA256: testFile}}, Output: json.RawMessage(`{"preprocessing":{"train":80,"validation":10,"test":10}}`)},
+			{State: api.StageSucceeded, Artifacts: []api.Artifact{{Name: "test.jsonl", SHA256: testFile}},
+				Output: json.RawMessage(`{"preprocessing":{"train":80,"validation":10,"test":10}}`)},
 			{State: api.StageSucceeded, Output: json.RawMessage(fmt.Sprintf(
 				`{"evaluation":{"test_samples":10,"split":"test.jsonl","comparisons":[{"metric":"accuracy","tuned":%g,"tuned_ci95":[%g,%g]}]}}`, accuracy, accuracy-half, accuracy+half))},
 		},

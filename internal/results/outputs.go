@@ -83,7 +83,8 @@ func SettingsOf(stages []api.Stage) map[string]any {
 	var all map[string]any
 	find(stages, "training", &all)
 	out := map[string]any{}
-	for _, name := range []string{"batch_size", "gradient_accumulation", "packing_tokens", "base_precision", "learning_rate", "compute", "engine"} {
+	for _, name := range []string{"batch_size", "gradient_accumulation",
+		"packing_tokens", "base_precision", "learning_rate", "compute", "engine"} {
 		if v, ok := all[name]; ok {
 			out["training."+name] = v
 		}

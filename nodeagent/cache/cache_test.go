@@ -81,7 +81,8 @@ func open(t *testing.T, dir string, max int64) *cache.Cache {
 	t.Helper()
 	tr := &http.Transport{}
 	t.Cleanup(tr.CloseIdleConnections)
-	c, err := cache.Open(dir, max, transfer.Client{HTTP: &http.Client{Transport: tr}, Backoff: func(n int) time.Duration { return time.Millisecond << min(n, 5) }})
+	c, err := cache.Open(dir, max,
+		transfer.Client{HTTP: &http.Client{Transport: tr}, Backoff: func(n int) time.Duration { return time.Millisecond << min(n, 5) }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +117,8 @@ func TestABrokenTransferContinuesWhereItStopped(t *testing.T) {
 
 // The agent was killed during a download. The next one continues with the partial file.
 func TestAPartialFileIsContinuedUnlessItIsCorrupt(t *testing.T) {
-	for name, beginning := range map[string][]byte{"right": bytesOf(1<<20, 1)[:700<<10], "wrong": bytesOf(700<<10, 9), "too long": bytesOf(2<<20, 1)} {
+	for name, beginning := range map[string][]byte{"right": bytesOf(1<<20, 1)[:700<<10],
+		"wrong": bytesOf(700<<10, 9), "too long": bytesOf(2<<20, 1)} {
 		s := serve(t, bytesOf(1<<20, 1))
 		dir := t.TempDir()
 		c := open(t, dir, 1<<30)

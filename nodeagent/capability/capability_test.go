@@ -48,7 +48,8 @@ func TestCPUFeaturesMatchTheKernel(t *testing.T) {
 	flags, _, _ = strings.Cut(flags, "\n")
 	kernel := strings.Fields(flags)
 	features := capability.Detect(t.Context(), t.TempDir()).CPU.Features
-	for ours, theirs := range map[string]string{"avx": "avx", "avx2": "avx2", "fma": "fma", "f16c": "f16c", "sse4.2": "sse4_2", "avx512f": "avx512f", "avx512bw": "avx512bw", "avx512_vnni": "avx512_vnni"} {
+	for ours, theirs := range map[string]string{"avx": "avx", "avx2": "avx2", "fma": "fma", "f16c": "f16c",
+		"sse4.2": "sse4_2", "avx512f": "avx512f", "avx512bw": "avx512bw", "avx512_vnni": "avx512_vnni"} {
 		if slices.Contains(features, ours) != slices.Contains(kernel, theirs) {
 			t.Errorf("%s: got %v, but the kernel reports %v", ours, slices.Contains(features, ours), slices.Contains(kernel, theirs))
 		}
@@ -95,14 +96,17 @@ func TestPeftIsAvailableOnlyIfTheInstallationIsComplete(t *testing.T) {
 		available bool
 		want      string
 	}{
-		"none":         {"", false, "not installed; run tunemesh engine install peft"},
-		"complete":     {manifest(contract.EngineManifest{Python: python, Devices: []string{"cpu"}}), true, "torch 2.9.0, peft 0.18.0"},
-		"no CUDA":      {manifest(contract.EngineManifest{Python: python, Devices: []string{"cpu"}, Notes: []string{"torch sees no CUDA device: old driver"}}), true, "old driver"},
-		"old packages": {manifest(contract.EngineManifest{Python: python, Devices: []string{"cpu"}, Notes: []string{"cannot quantize the base model: bitsandbytes: No module named bitsandbytes"}}), true, "cannot quantize the base model"},
-		"no python":    {manifest(contract.EngineManifest{Python: "python", Devices: []string{"cpu"}}), false, "python is not an absolute path"},
-		"gone":         {manifest(contract.EngineManifest{Python: python + "x", Devices: []string{"cpu"}}), false, "its Python environment is missing"},
-		"broken":       {"{", false, "engine manifest"},
-		"newer":        {`{"version":99,"engine":"peft","python":"/x"}`, false, "version 99"},
+		"none":     {"", false, "not installed; run tunemesh engine install peft"},
+		"complete": {manifest(contract.EngineManifest{Python: python, Devices: []string{"cpu"}}), true, "torch 2.9.0, peft 0.18.0"},
+		"no CUDA": {manifest(contract.EngineManifest{Python: python, Devices: []string{"cpu"},
+			Notes: []string{"torch sees no CUDA device: old driver"}}), true, "old driver"},
+		"old packages": {manifest(contract.EngineManifest{Python: python, Devices: []string{"cpu"},
+			Notes: []string{"cannot quantize the base model: bitsandbytes: No module named bitsandbytes"}}), true, "cannot quantize the base model"},
+		"no python": {manifest(contract.EngineManifest{Python: "python", Devices: []string{"cpu"}}), false, "python is not an absolute path"},
+		"gone": {manifest(contract.EngineManifest{Python: python + "x", Devices: []string{"cpu"}}),
+			false, "its Python environment is missing"},
+		"broken": {"{", false, "engine manifest"},
+		"newer":  {`{"version":99,"engine":"peft","python":"/x"}`, false, "version 99"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()

@@ -10,7 +10,8 @@ func TestTheOutputOfEachToolIsParsed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rocm, err := parseROCmLoads([]byte(`{"card1":{"GPU use (%)":"3","Temperature (Sensor edge) (C)":"41.0","VRAM Total Used Memory (B)":"1048576"},
+	rocm, err := parseROCmLoads(
+		[]byte(`{"card1":{"GPU use (%)":"3","Temperature (Sensor edge) (C)":"41.0","VRAM Total Used Memory (B)":"1048576"},
 		"card0":{"GPU use (%)":"N/A"},"system":{"Driver version":"6.7"}}`))
 	if err != nil {
 		t.Fatal(err)

@@ -45,7 +45,8 @@ func parseSMI(out string) ([]api.GPU, error) {
 		if err != nil || index < 0 {
 			return gpus, fmt.Errorf("capability: nvidia-smi: device index %q", row[0])
 		}
-		g := api.GPU{Index: index, Kind: "cuda", Name: known(row[1]), UUID: known(row[2]), MemoryBytes: mebibytes(row[3]), MemoryFreeBytes: mebibytes(row[4]), Driver: known(row[5]), ComputeCapability: known(row[6])}
+		g := api.GPU{Index: index, Kind: "cuda", Name: known(row[1]), UUID: known(row[2]), MemoryBytes: mebibytes(row[3]),
+			MemoryFreeBytes: mebibytes(row[4]), Driver: known(row[5]), ComputeCapability: known(row[6])}
 		gpus = append(gpus, g)
 	}
 }

@@ -63,7 +63,8 @@ func TestControlGroupLimitsAreRespected(t *testing.T) {
 func TestParseSMI(t *testing.T) {
 	got, err := parseSMI("0, NVIDIA GeForce RTX 4090, GPU-5c1f, 24564, 24111, 570.86.15, 8.9\n1, NVIDIA GB10, GPU-77aa, [N/A], [N/A], 580.95.05, 12.1\n")
 	want := []api.GPU{
-		{Index: 0, Kind: "cuda", Name: "NVIDIA GeForce RTX 4090", UUID: "GPU-5c1f", MemoryBytes: 24564 << 20, MemoryFreeBytes: 24111 << 20, Driver: "570.86.15", ComputeCapability: "8.9"},
+		{Index: 0, Kind: "cuda", Name: "NVIDIA GeForce RTX 4090", UUID: "GPU-5c1f",
+			MemoryBytes: 24564 << 20, MemoryFreeBytes: 24111 << 20, Driver: "570.86.15", ComputeCapability: "8.9"},
 		{Index: 1, Kind: "cuda", Name: "NVIDIA GB10", UUID: "GPU-77aa", Driver: "580.95.05", ComputeCapability: "12.1"},
 	}
 	if err != nil || !reflect.DeepEqual(got, want) {
@@ -82,7 +83,8 @@ func TestParseSMI(t *testing.T) {
 func TestParseROCm(t *testing.T) {
 	got, err := parseROCm([]byte(`{"card1":{"Unique ID":"0x22","Card Series":"N/A","Card Model":"0x744c","VRAM Total Memory (B)":"zero"},"card0":{"Unique ID":"0x11","VRAM Total Memory (B)":"25753026560","VRAM Total Used Memory (B)":"25753026","Card Series":"Radeon RX 7900 XTX","GFX Version":"gfx1100"},"system":{"Driver version":"6.8.5"}}`))
 	want := []api.GPU{
-		{Index: 0, Kind: "rocm", Name: "Radeon RX 7900 XTX", UUID: "0x11", MemoryBytes: 25753026560, MemoryFreeBytes: 25753026560 - 25753026, Driver: "6.8.5", ComputeCapability: "gfx1100"},
+		{Index: 0, Kind: "rocm", Name: "Radeon RX 7900 XTX", UUID: "0x11", MemoryBytes: 25753026560,
+			MemoryFreeBytes: 25753026560 - 25753026, Driver: "6.8.5", ComputeCapability: "gfx1100"},
 		{Index: 1, Kind: "rocm", Name: "0x744c", UUID: "0x22", Driver: "6.8.5"},
 	}
 	if err != nil || !reflect.DeepEqual(got, want) {

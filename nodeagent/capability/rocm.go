@@ -13,7 +13,8 @@ import (
 
 // rocm runs AMD's command line tool.
 func rocm(ctx context.Context) []api.GPU {
-	out, found, err := runTool(ctx, "rocm-smi", "--showproductname", "--showuniqueid", "--showmeminfo", "vram", "--showdriverversion", "--json")
+	out, found, err := runTool(ctx, "rocm-smi", "--showproductname",
+		"--showuniqueid", "--showmeminfo", "vram", "--showdriverversion", "--json")
 	if !found || err != nil {
 		return nil
 	}

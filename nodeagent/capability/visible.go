@@ -30,7 +30,8 @@ func visible(gpus []api.GPU, a contract.Accelerator, lookup func(string) (string
 
 // named reports whether an entry of the list means this GPU: its index, or the start of its UUID.
 func named(g api.GPU, entry string) bool {
-	return entry == strconv.Itoa(g.Index) || strings.HasPrefix(entry, "GPU-") && strings.HasPrefix(g.UUID, entry) || entry == g.UUID && entry != ""
+	return entry == strconv.Itoa(g.Index) ||
+		strings.HasPrefix(entry, "GPU-") && strings.HasPrefix(g.UUID, entry) || entry == g.UUID && entry != ""
 }
 
 // VisibleList returns the value that limits a process to GPUs with these indexes. NVIDIA's cards are

@@ -9,7 +9,8 @@ import (
 
 func TestAnAgentReportsOnlyTheGPUsThatItMayUse(t *testing.T) {
 	cuda, _ := contract.AcceleratorFor("cuda")
-	gpus := []api.GPU{{Index: 0, Kind: "cuda", UUID: "GPU-aaa1"}, {Index: 1, Kind: "cuda", UUID: "GPU-bbb2"}, {Index: 200, Kind: "cuda", UUID: "MIG-ccc3"}}
+	gpus := []api.GPU{{Index: 0, Kind: "cuda", UUID: "GPU-aaa1"},
+		{Index: 1, Kind: "cuda", UUID: "GPU-bbb2"}, {Index: 200, Kind: "cuda", UUID: "MIG-ccc3"}}
 	for _, c := range []struct{ value, want string }{
 		{"unset", "GPU-aaa1,GPU-bbb2,MIG-ccc3"},
 		{"", ""},

@@ -42,16 +42,19 @@ func Listen(addr string) (net.Listener, error) {
 // Serve responds to GET /metrics with the metrics at the time of each request.
 func Serve(l net.Listener, v Version, figures func() nodeagent.Figures) (*Exporter, error) {
 	registry := prometheus.NewRegistry()
-	build := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "tunemesh_build_info", Help: "Always 1; the labels describe the running program."}, []string{"version", "commit", "go"})
+	build := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "tunemesh_build_info",
+		Help: "Always 1; the labels describe the running program."}, []string{"version", "commit", "go"})
 	build.WithLabelValues(v.Version, v.Commit, runtime.Version()).Set(1)
-	for _, c := range []prometheus.Collector{collector{figures}, build, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{})} {
+	for _, c := range []prometheus.Collector{collector{figures}, build, collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{})} {
 		if err := registry.Register(c); err != nil {
 			return nil, fmt.Errorf("exporter: register: %w", err)
 		}
 	}
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{Registry: registry}))
-	e := &Exporter{server: &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second, IdleTimeout: 2 * time.Minute}}
+	e := &Exporter{server: &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second,
+		WriteTimeout: 30 * time.Second, IdleTimeout: 2 * time.Minute}}
 	e.serving.Go(func() {
 		if err := e.server.Serve(l); err != http.ErrServerClosed {
 			e.err = err

@@ -65,7 +65,8 @@ func TestTheExporterServesGPUMetrics(t *testing.T) {
 	for _, line := range []string{
 		`gpu_utilization_percent{gpu_id="0"} 97`, `gpu_utilization_percent{gpu_id="1"} 0`, `gpu_memory_used_bytes{gpu_id="0"} 123`,
 		`gpu_temperature_celsius{gpu_id="0"} 71`, "node_cpu_busy_ratio 0.5", `agent_attempts_running{queue="training"} 1`,
-		"agent_heartbeat_age_seconds 1.5", "spool_bytes 100", "spool_pending_bytes 40", "spool_pending_max_bytes 30", "cache_bytes 10", "cache_limit_bytes 20",
+		"agent_heartbeat_age_seconds 1.5", "spool_bytes 100", "spool_pending_bytes 40",
+		"spool_pending_max_bytes 30", "cache_bytes 10", "cache_limit_bytes 20",
 		"cache_hits_total 3", "cache_misses_total 4", "tunemesh_build_info{", `gossip_members{role="server"} 3`,
 	} {
 		if !strings.Contains(got, "\n"+line) {

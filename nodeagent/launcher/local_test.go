@@ -288,7 +288,8 @@ func TestAnAbandonedStartNeverHappens(t *testing.T) {
 
 func TestAHandleOfAnotherLauncherIsRefused(t *testing.T) {
 	l := local(t)
-	for _, h := range []launcher.Handle{{Launcher: "nomad", Version: 1}, {Launcher: "local", Version: 99}, {Launcher: "local", Version: 1, Data: json.RawMessage(`[]`)}} {
+	for _, h := range []launcher.Handle{{Launcher: "nomad", Version: 1},
+		{Launcher: "local", Version: 99}, {Launcher: "local", Version: 1, Data: json.RawMessage(`[]`)}} {
 		if _, err := l.Recover(h); err == nil {
 			t.Errorf("%+v was accepted", h)
 		}

@@ -165,7 +165,8 @@ func startCommand(spec Spec) (*exec.Cmd, error) {
 		return startLimited(spec, paths, in, out)
 	}
 	spec.Quota.enter() // the command inherits it
-	cmd := &exec.Cmd{Path: paths[0], Args: spec.Argv, Env: spec.Env, Dir: spec.WorkDir, Stdin: in, Stdout: out, Stderr: out, SysProcAttr: childAttributes()}
+	cmd := &exec.Cmd{Path: paths[0], Args: spec.Argv, Env: spec.Env, Dir: spec.WorkDir,
+		Stdin: in, Stdout: out, Stderr: out, SysProcAttr: childAttributes()}
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", spec.Argv[0], err)
 	}

@@ -26,7 +26,8 @@ const (
 // and returns an error unless the process can write to the folder own and cannot read the file
 // secret.
 func (l *Local) Try(ctx context.Context, limits sandbox.Limits, own, secret string) error {
-	spec := Spec{Argv: []string{l.executable, "shim", probeFlag, own, secret}, WorkDir: own, Stdin: os.DevNull, Output: os.DevNull, Limits: &limits}
+	spec := Spec{Argv: []string{l.executable, "shim", probeFlag, own, secret},
+		WorkDir: own, Stdin: os.DevNull, Output: os.DevNull, Limits: &limits}
 	data, err := json.Marshal(spec)
 	if err != nil {
 		return fmt.Errorf("launcher: try limits: %w", err)

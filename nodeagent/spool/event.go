@@ -65,8 +65,9 @@ func (s Source) gap(line Line) api.Event {
 	g := &api.Gap{From: line.From, To: line.Seq, Bytes: line.Size, Why: "the node's spool exceeded its size limit"}
 	return api.Event{
 		Timestamp: s.Now().UTC(), Type: api.EventGap, Level: api.LevelWarn, ErrorCode: CodeLinesDropped, Gap: g,
-		Message: fmt.Sprintf("%d lines of the stage's output are missing, lines %d to %d (%d bytes): %s", g.Count(), g.From, g.To, g.Bytes, g.Why),
-		JobID:   s.JobID, Stage: s.Stage, Attempt: s.Attempt, Fence: s.Fence, NodeID: s.NodeID, SourceSeq: line.Seq,
+		Message: fmt.Sprintf("%d lines of the stage's output are missing, lines %d to %d (%d bytes): %s",
+			g.Count(), g.From, g.To, g.Bytes, g.Why),
+		JobID: s.JobID, Stage: s.Stage, Attempt: s.Attempt, Fence: s.Fence, NodeID: s.NodeID, SourceSeq: line.Seq,
 	}
 }
 

@@ -39,7 +39,8 @@ func TestDroppingLinesFreesDiskSpace(t *testing.T) {
 		t.Fatalf("the first line is %+v (%v), want the gap", line, err)
 	}
 	ev := source.Event(line)
-	if ev.Gap == nil || ev.Gap.From != 1 || ev.Gap.To != base.Seq-1 || ev.Gap.Bytes != base.Offset || ev.ErrorCode != spool.CodeLinesDropped || ev.SourceSeq != base.Seq-1 {
+	if ev.Gap == nil || ev.Gap.From != 1 || ev.Gap.To != base.Seq-1 || ev.Gap.Bytes != base.Offset ||
+		ev.ErrorCode != spool.CodeLinesDropped || ev.SourceSeq != base.Seq-1 {
 		t.Errorf("the event of the gap is %+v", ev)
 	}
 }

@@ -15,7 +15,9 @@ import (
 	"github.com/tunemesh/tunemesh/nodeagent/spool"
 )
 
-var source = spool.Source{JobID: "01JOB", Stage: "training", Attempt: 2, Fence: 41, NodeID: "n-1", Now: func() time.Time { return time.Date(2026, 11, 24, 12, 0, 0, 0, time.UTC) }}
+var source = spool.Source{JobID: "01JOB", Stage: "training", Attempt: 2, Fence: 41, NodeID: "n-1", Now: func() time.Time {
+	return time.Date(2026, 11, 24, 12, 0, 0, 0, time.UTC)
+}}
 
 func event(text string) api.Event {
 	return source.Event(spool.Line{Seq: 3, Text: []byte(text), Size: int64(len(text))})
@@ -118,7 +120,8 @@ func TestAllFieldsOfAnEventAreKept(t *testing.T) {
 	if ev.JobID != "01JOB" || ev.Fence != 41 || ev.SourceSeq != 3 || ev.Stage != "training" || ev.Attempt != 2 || ev.NodeID != "n-1" {
 		t.Errorf("identity: %+v", ev)
 	}
-	if ev.Type != api.EventMetric || *ev.Step != 120 || *ev.Epoch != 1.5 || *ev.Loss != 0.25 || ev.Progress.Total != 300 || ev.Checkpoint != "step_120" {
+	if ev.Type != api.EventMetric || *ev.Step != 120 || *ev.Epoch != 1.5 ||
+		*ev.Loss != 0.25 || ev.Progress.Total != 300 || ev.Checkpoint != "step_120" {
 		t.Errorf("values: %+v", ev)
 	}
 	if want := time.Date(2026, 11, 24, 9, 0, 0, 0, time.UTC); ev.Timestamp != want {

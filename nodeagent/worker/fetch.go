@@ -87,13 +87,17 @@ func fault(err error) *contract.Error {
 	var status *transfer.StatusError
 	switch {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
-		return &contract.Error{Class: contract.ClassResources, Code: contract.CodeDiskFull, Message: fmt.Sprintf("the disk of the stage's machine is full: %v", err), Hint: "free disk space there, or give the worker a larger disk"}
+		return &contract.Error{Class: contract.ClassResources, Code: contract.CodeDiskFull,
+			Message: fmt.Sprintf("the disk of the stage's machine is full: %v", err),
+			Hint:    "free disk space there, or give the worker a larger disk"}
 	case errors.Is(err, stagefile.ErrExcessive):
 		return &contract.Error{Class: contract.ClassUnsupported, Code: stagefile.CodeExcessive, Message: err.Error()}
 	case errors.Is(err, errAgentFull):
-		return &contract.Error{Class: contract.ClassResources, Code: contract.CodeDiskFull, Message: "the disk of the node agent is full, which collects the stage's files", Hint: "free disk space in the agent's data folder"}
+		return &contract.Error{Class: contract.ClassResources, Code: contract.CodeDiskFull,
+			Message: "the disk of the node agent is full, which collects the stage's files", Hint: "free disk space in the agent's data folder"}
 	case errors.Is(err, transfer.ErrCorrupt), errors.As(err, &status):
-		return &contract.Error{Class: contract.ClassTransient, Code: "INPUT_UNAVAILABLE", Message: fmt.Sprintf("the worker cannot get the stage's files: %v", err)}
+		return &contract.Error{Class: contract.ClassTransient, Code: "INPUT_UNAVAILABLE",
+			Message: fmt.Sprintf("the worker cannot get the stage's files: %v", err)}
 	}
 	return &contract.Error{Class: contract.ClassTransient, Code: "WORKER_FAILED", Message: fmt.Sprintf("the stage's worker failed: %v", err)}
 }

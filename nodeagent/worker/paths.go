@@ -110,7 +110,8 @@ func visibleGPUs(getenv func(string) string, reserved bool) []string {
 		value := getenv(a.VisibleEnv)
 		// Device plugins tell the container runtime which GPUs to show. Without a container, only this
 		// variable says which ones the worker has.
-		if given := getenv("NVIDIA_VISIBLE_DEVICES"); value == "" && a.Kind == "cuda" && !slices.Contains([]string{"all", "none", "void"}, given) {
+		if given := getenv("NVIDIA_VISIBLE_DEVICES"); value == "" && a.Kind == "cuda" &&
+			!slices.Contains([]string{"all", "none", "void"}, given) {
 			value = given
 		}
 		switch {

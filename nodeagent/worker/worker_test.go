@@ -10,7 +10,8 @@ import (
 )
 
 func TestPathsOfTheAgentBecomeThoseOfThisMachine(t *testing.T) {
-	p := newPaths("/w", "/bin/here", launcher.Elsewhere{Program: "/opt/tunemesh", Parts: []launcher.Part{{Name: "in", Path: "/a/in"}, {Name: "out", Path: "/a/out"}}})
+	p := newPaths("/w", "/bin/here",
+		launcher.Elsewhere{Program: "/opt/tunemesh", Parts: []launcher.Part{{Name: "in", Path: "/a/in"}, {Name: "out", Path: "/a/out"}}})
 	path := filepath.Join(t.TempDir(), "input.json")
 	const document = `{"files":[{"path":"/a/in/x<y"}],"dir":"/a/out","other":"/a/input","text":"see /a/in","big":12345678901234567890}`
 	if err := os.WriteFile(path, []byte(document), 0o600); err != nil {

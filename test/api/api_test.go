@@ -123,7 +123,8 @@ func TestTheScriptOfTheDocs(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if jobs := m.run(t, dir, "curl", "-sS", "-H", "Authorization: Bearer "+m.token, m.url+"/api/v1/jobs"); strings.Count(jobs, `"dataset_id"`) != 1 {
+	if jobs := m.run(t, dir, "curl", "-sS", "-H", "Authorization: Bearer "+m.token,
+		m.url+"/api/v1/jobs"); strings.Count(jobs, `"dataset_id"`) != 1 {
 		t.Errorf("want one job: %s", jobs)
 	}
 }
@@ -134,7 +135,8 @@ func TestGeneratedClients(t *testing.T) {
 	file := tickets(t, dir)
 	m.run(t, dir, "curl", "-sSf", "-o", "openapi.json", m.url+"/openapi.json")
 	t.Run("Python", func(t *testing.T) {
-		m.run(t, dir, filepath.Join(tools, "bin", "openapi-python-client"), "generate", "--path", "openapi.json", "--meta", "none", "--output-path", "tunemesh_client", "--fail-on-warning")
+		m.run(t, dir, filepath.Join(tools, "bin", "openapi-python-client"), "generate", "--path",
+			"openapi.json", "--meta", "none", "--output-path", "tunemesh_client", "--fail-on-warning")
 		story, err := os.ReadFile("story.py")
 		if err != nil {
 			t.Fatal(err)
@@ -172,7 +174,8 @@ func TestEveryOperation(t *testing.T) {
 	}
 	m := start(t)
 	t.Log(m.run(t, t.TempDir(), filepath.Join(tools, "bin", "schemathesis"), "run", m.url+"/openapi.json",
-		"--header", "Authorization: Bearer "+m.token, "--max-time", seconds, "--seed", cmp.Or(os.Getenv("SEED"), "1"), "--phases", "examples,coverage,fuzzing", "--request-timeout", "30",
+		"--header", "Authorization: Bearer "+m.token, "--max-time", seconds, "--seed",
+		cmp.Or(os.Getenv("SEED"), "1"), "--phases", "examples,coverage,fuzzing", "--request-timeout", "30",
 		"--checks", "not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance,ignored_auth",
 		"--exclude-operation-id", "leave", "--continue-on-failure", "--warnings", "off", "--no-color"))
 }

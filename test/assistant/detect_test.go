@@ -59,7 +59,8 @@ func TestDetectFindsTheTask(t *testing.T) {
 		tasks.add(t, i, s.file, s.task, a.TaskType, why)
 		languages.add(t, i, s.file, s.language, a.Language, "language")
 		if s.target != "" && a.TaskType == s.task {
-			columns.add(t, i, s.file, "right", map[bool]string{true: "right", false: "wrong"}[a.TargetColumn == s.target && (s.input == "" || a.InputColumn == s.input)], a.InputColumn+" -> "+a.TargetColumn)
+			columns.add(t, i, s.file, "right", map[bool]string{true: "right", false: "wrong"}[a.TargetColumn == s.target &&
+				(s.input == "" || a.InputColumn == s.input)], a.InputColumn+" -> "+a.TargetColumn)
 		}
 	}
 	tasks.check(t, "task", 0.9, 0.9)

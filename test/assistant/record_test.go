@@ -49,9 +49,12 @@ func recipes() []recipe {
 		rows   int
 		config string
 	}{
-		{"classification", 320, `"epochs":3,"learning_rate":0.0006`}, {"classification", 450, `"epochs":2,"learning_rate":0.0008`}, {"completion", 400, `"epochs":5,"rank":8,"learning_rate":0.0006`},
-		{"classification", 630, `"epochs":2,"schedule":"linear","learning_rate":0.0008`}, {"classification", 360, `"epochs":3,"rank":4,"learning_rate":0.0007`}, {"classification", 270, `"epochs":3,"evaluations_per_epoch":2,"learning_rate":0.0006`},
-		{"completion", 400, `"epochs":3`}, {"completion", 540, `"epochs":3,"rank":8`}, {"completion", 320, `"epochs":4,"learning_rate":0.001`}, {"classification", 400, `"epochs":2,"evaluations_per_epoch":3,"learning_rate":0.001`},
+		{"classification", 320, `"epochs":3,"learning_rate":0.0006`}, {"classification", 450, `"epochs":2,"learning_rate":0.0008`},
+		{"completion", 400, `"epochs":5,"rank":8,"learning_rate":0.0006`},
+		{"classification", 630, `"epochs":2,"schedule":"linear","learning_rate":0.0008`}, {"classification", 360,
+			`"epochs":3,"rank":4,"learning_rate":0.0007`}, {"classification", 270, `"epochs":3,"evaluations_per_epoch":2,"learning_rate":0.0006`},
+		{"completion", 400, `"epochs":3`}, {"completion", 540, `"epochs":3,"rank":8`}, {"completion", 320, `"epochs":4,"learning_rate":0.001`},
+		{"classification", 400, `"epochs":2,"evaluations_per_epoch":3,"learning_rate":0.001`},
 	} {
 		add("converged", "enough clean data and the automatic settings", c.task, c.rows, 0, 0, c.config)
 	}
@@ -60,9 +63,12 @@ func recipes() []recipe {
 		rows   int
 		config string
 	}{
-		{"completion", 40, `"epochs":40,"learning_rate":0.002`}, {"completion", 60, `"epochs":30,"learning_rate":0.002`}, {"completion", 80, `"epochs":30,"learning_rate":0.0015,"rank":32`},
-		{"completion", 50, `"epochs":50,"schedule":"constant","learning_rate":0.001`}, {"completion", 100, `"epochs":30,"rank":32,"learning_rate":0.002`}, {"completion", 70, `"epochs":40,"rank":8,"learning_rate":0.002`},
-		{"classification", 60, `"epochs":40`}, {"classification", 80, `"epochs":30,"rank":32`}, {"completion", 120, `"epochs":25,"rank":64,"learning_rate":0.002`}, {"classification", 50, `"epochs":50,"schedule":"constant"`},
+		{"completion", 40, `"epochs":40,"learning_rate":0.002`}, {"completion", 60, `"epochs":30,"learning_rate":0.002`},
+		{"completion", 80, `"epochs":30,"learning_rate":0.0015,"rank":32`},
+		{"completion", 50, `"epochs":50,"schedule":"constant","learning_rate":0.001`},
+		{"completion", 100, `"epochs":30,"rank":32,"learning_rate":0.002`}, {"completion", 70, `"epochs":40,"rank":8,"learning_rate":0.002`},
+		{"classification", 60, `"epochs":40`}, {"classification", 80, `"epochs":30,"rank":32`},
+		{"completion", 120, `"epochs":25,"rank":64,"learning_rate":0.002`}, {"classification", 50, `"epochs":50,"schedule":"constant"`},
 	} {
 		add("overfitting", "few rows and many epochs", c.task, c.rows, 0, 0, c.config)
 	}
@@ -71,9 +77,14 @@ func recipes() []recipe {
 		rows   int
 		config string
 	}{
-		{"classification", 220, `"epochs":2,"learning_rate":0.0001,"schedule":"constant"`}, {"classification", 320, `"epochs":1,"learning_rate":0.0003,"schedule":"constant"`}, {"completion", 270, `"epochs":2,"learning_rate":0.00005,"schedule":"constant"`},
-		{"classification", 180, `"epochs":3,"learning_rate":0.00008,"rank":2,"schedule":"constant"`}, {"completion", 220, `"epochs":3,"learning_rate":0.00003,"schedule":"constant"`}, {"classification", 400, `"epochs":1,"learning_rate":0.0002`},
-		{"classification", 140, `"epochs":2,"learning_rate":0.0003`}, {"completion", 360, `"epochs":1,"learning_rate":0.0001`}, {"classification", 270, `"epochs":2,"learning_rate":0.00015,"evaluations_per_epoch":2`}, {"classification", 160, `"epochs":3,"learning_rate":0.0002,"schedule":"constant"`},
+		{"classification", 220, `"epochs":2,"learning_rate":0.0001,"schedule":"constant"`},
+		{"classification", 320, `"epochs":1,"learning_rate":0.0003,"schedule":"constant"`},
+		{"completion", 270, `"epochs":2,"learning_rate":0.00005,"schedule":"constant"`},
+		{"classification", 180, `"epochs":3,"learning_rate":0.00008,"rank":2,"schedule":"constant"`}, {"completion", 220,
+			`"epochs":3,"learning_rate":0.00003,"schedule":"constant"`}, {"classification", 400, `"epochs":1,"learning_rate":0.0002`},
+		{"classification", 140, `"epochs":2,"learning_rate":0.0003`}, {"completion", 360, `"epochs":1,"learning_rate":0.0001`},
+		{"classification", 270, `"epochs":2,"learning_rate":0.00015,"evaluations_per_epoch":2`},
+		{"classification", 160, `"epochs":3,"learning_rate":0.0002,"schedule":"constant"`},
 	} {
 		add("underfitting", "too few steps at a low learning rate", c.task, c.rows, 0, 0, c.config)
 	}
@@ -82,9 +93,14 @@ func recipes() []recipe {
 		rows   int
 		config string
 	}{
-		{"classification", 220, `"epochs":3,"learning_rate":0.03`}, {"classification", 320, `"epochs":2,"learning_rate":0.1`}, {"completion", 220, `"epochs":3,"learning_rate":0.02`},
-		{"completion", 270, `"epochs":2,"learning_rate":0.05,"schedule":"constant"`}, {"classification", 180, `"epochs":3,"learning_rate":0.3,"max_grad_norm":0`}, {"classification", 270, `"epochs":3,"learning_rate":0.015,"schedule":"constant","warmup_ratio":0`},
-		{"completion", 180, `"epochs":3,"learning_rate":0.1,"warmup_ratio":0.3`}, {"classification", 220, `"epochs":4,"learning_rate":0.05,"warmup_ratio":0.2`}, {"completion", 220, `"epochs":2,"learning_rate":0.5,"max_grad_norm":0`}, {"completion", 320, `"epochs":2,"learning_rate":0.03,"rank":32`},
+		{"classification", 220, `"epochs":3,"learning_rate":0.03`},
+		{"classification", 320, `"epochs":2,"learning_rate":0.1`}, {"completion", 220, `"epochs":3,"learning_rate":0.02`},
+		{"completion", 270, `"epochs":2,"learning_rate":0.05,"schedule":"constant"`},
+		{"classification", 180, `"epochs":3,"learning_rate":0.3,"max_grad_norm":0`},
+		{"classification", 270, `"epochs":3,"learning_rate":0.015,"schedule":"constant","warmup_ratio":0`},
+		{"completion", 180, `"epochs":3,"learning_rate":0.1,"warmup_ratio":0.3`},
+		{"classification", 220, `"epochs":4,"learning_rate":0.05,"warmup_ratio":0.2`}, {"completion", 220,
+			`"epochs":2,"learning_rate":0.5,"max_grad_norm":0`}, {"completion", 320, `"epochs":2,"learning_rate":0.03,"rank":32`},
 	} {
 		add("learning_rate_too_high", "a learning rate 10 to 250 times the automatic one", c.task, c.rows, 0, 0, c.config)
 	}
@@ -93,8 +109,10 @@ func recipes() []recipe {
 		wrong  float64
 		config string
 	}{
-		{320, 0.4, `"epochs":4`}, {400, 0.3, `"epochs":4`}, {270, 0.5, `"epochs":5`}, {450, 0.35, `"epochs":3,"rank":8`}, {360, 0.45, `"epochs":6,"evaluations_per_epoch":2`},
-		{320, 0.3, `"epochs":5,"schedule":"linear"`}, {400, 0.5, `"epochs":3`}, {270, 0.4, `"epochs":6,"learning_rate":0.001`}, {500, 0.3, `"epochs":4,"learning_rate":0.0015`}, {220, 0.5, `"epochs":6`},
+		{320, 0.4, `"epochs":4`}, {400, 0.3, `"epochs":4`}, {270, 0.5, `"epochs":5`},
+		{450, 0.35, `"epochs":3,"rank":8`}, {360, 0.45, `"epochs":6,"evaluations_per_epoch":2`},
+		{320, 0.3, `"epochs":5,"schedule":"linear"`}, {400, 0.5, `"epochs":3`}, {270, 0.4, `"epochs":6,"learning_rate":0.001`},
+		{500, 0.3, `"epochs":4,"learning_rate":0.0015`}, {220, 0.5, `"epochs":6`},
 	} {
 		add("noisy_labels", "a part of the labels is random", "classification", c.rows, c.wrong, 0, c.config)
 	}
@@ -102,8 +120,11 @@ func recipes() []recipe {
 		rows, garbage int
 		config        string
 	}{
-		{170, 3, `"logging_steps":1,"epochs":1`}, {162, 4, `"logging_steps":1,"epochs":1`}, {175, 3, `"logging_steps":1,"epochs":1`}, {166, 4, `"logging_steps":1,"epochs":1`}, {184, 3, `"logging_steps":1,"epochs":1,"rank":8`},
-		{157, 3, `"logging_steps":1,"epochs":1,"learning_rate":0.001`}, {170, 4, `"logging_steps":1,"epochs":1,"schedule":"linear"`}, {180, 5, `"logging_steps":1,"epochs":1`}, {164, 3, `"logging_steps":1,"epochs":1,"learning_rate":0.0015`}, {175, 4, `"logging_steps":1,"epochs":1,"learning_rate":0.001`},
+		{170, 3, `"logging_steps":1,"epochs":1`}, {162, 4, `"logging_steps":1,"epochs":1`}, {175, 3, `"logging_steps":1,"epochs":1`},
+		{166, 4, `"logging_steps":1,"epochs":1`}, {184, 3, `"logging_steps":1,"epochs":1,"rank":8`},
+		{157, 3, `"logging_steps":1,"epochs":1,"learning_rate":0.001`}, {170, 4, `"logging_steps":1,"epochs":1,"schedule":"linear"`},
+		{180, 5, `"logging_steps":1,"epochs":1`}, {164, 3, `"logging_steps":1,"epochs":1,"learning_rate":0.0015`},
+		{175, 4, `"logging_steps":1,"epochs":1,"learning_rate":0.001`},
 	} {
 		add("spike", "a few rows of random letters among texts", "completion", c.rows, 0, c.garbage, c.config)
 	}
@@ -113,9 +134,15 @@ func recipes() []recipe {
 		wrong  float64
 		config string
 	}{
-		{"classification", 127, 0, `"epochs":3,"max_steps":20,"learning_rate":1e-7`}, {"completion", 122, 0, `"epochs":3,"max_steps":20,"learning_rate":1e-7`}, {"classification", 122, 0, `"epochs":4,"max_steps":22,"learning_rate":1e-8,"schedule":"constant"`},
-		{"completion", 127, 0, `"epochs":2,"max_steps":18,"learning_rate":5e-8,"schedule":"constant"`}, {"classification", 133, 0, `"epochs":3,"max_steps":20,"learning_rate":3e-7,"rank":2`}, {"completion", 133, 0, `"epochs":2,"max_steps":18,"learning_rate":2e-7`},
-		{"classification", 117, 0, `"epochs":5,"max_steps":24,"learning_rate":1e-7`}, {"completion", 117, 0, `"epochs":4,"max_steps":22,"learning_rate":1e-8`}, {"classification", 140, 0, `"epochs":2,"max_steps":18,"learning_rate":1e-7,"rank":64`}, {"completion", 125, 0, `"epochs":3,"max_steps":20,"learning_rate":1e-7,"rank":4`},
+		{"classification", 127, 0, `"epochs":3,"max_steps":20,"learning_rate":1e-7`},
+		{"completion", 122, 0, `"epochs":3,"max_steps":20,"learning_rate":1e-7`},
+		{"classification", 122, 0, `"epochs":4,"max_steps":22,"learning_rate":1e-8,"schedule":"constant"`},
+		{"completion", 127, 0, `"epochs":2,"max_steps":18,"learning_rate":5e-8,"schedule":"constant"`}, {"classification", 133, 0,
+			`"epochs":3,"max_steps":20,"learning_rate":3e-7,"rank":2`}, {"completion", 133, 0, `"epochs":2,"max_steps":18,"learning_rate":2e-7`},
+		{"classification", 117, 0, `"epochs":5,"max_steps":24,"learning_rate":1e-7`},
+		{"completion", 117, 0, `"epochs":4,"max_steps":22,"learning_rate":1e-8`},
+		{"classification", 140, 0, `"epochs":2,"max_steps":18,"learning_rate":1e-7,"rank":64`},
+		{"completion", 125, 0, `"epochs":3,"max_steps":20,"learning_rate":1e-7,"rank":4`},
 	} {
 		add("plateau", "a learning rate far too low to learn anything", c.task, c.rows, c.wrong, 0, c.config)
 	}
@@ -232,7 +259,8 @@ func (r recipe) record(t *testing.T) curveFile {
 	f := curveFile{Reading: r.reading, Cause: r.cause, Task: r.task, Config: json.RawMessage(config)}
 	for _, e := range log.Events {
 		if e.Loss != nil || e.EvalLoss != nil || e.Level == contract.LevelWarn {
-			f.Events = append(f.Events, event{Level: e.Level, Step: e.Step, Epoch: e.Epoch, Loss: e.Loss, EvalLoss: e.EvalLoss, LearningRate: e.LearningRate, GradNorm: e.GradNorm, ErrorCode: e.ErrorCode, Message: e.Message})
+			f.Events = append(f.Events, event{Level: e.Level, Step: e.Step, Epoch: e.Epoch, Loss: e.Loss, EvalLoss: e.EvalLoss,
+				LearningRate: e.LearningRate, GradNorm: e.GradNorm, ErrorCode: e.ErrorCode, Message: e.Message})
 		}
 	}
 	if err != nil {

@@ -98,7 +98,8 @@ func introduce(hosts []*namespace, number func(*namespace) int) error {
 	for _, a := range hosts {
 		for _, b := range hosts {
 			if a != b {
-				errs = append(errs, command("ip", "-n", a.name, "neigh", "replace", b.ip, "lladdr", macOf(number(b)).String(), "dev", "eth0", "nud", "permanent"))
+				errs = append(errs,
+					command("ip", "-n", a.name, "neigh", "replace", b.ip, "lladdr", macOf(number(b)).String(), "dev", "eth0", "nud", "permanent"))
 			}
 		}
 	}

@@ -449,7 +449,8 @@ func netFaults() []fault {
 		}},
 		{"delay", 2, func(s *storm, l *lane) (string, bool) {
 			host := s.anyHost(l)
-			s.mesh.fabric.between(l.name, []string{host}, s.mesh.fabric.others(host), link{delay: 50 * time.Millisecond, jitter: 25 * time.Millisecond})
+			s.mesh.fabric.between(l.name, []string{host}, s.mesh.fabric.others(host),
+				link{delay: 50 * time.Millisecond, jitter: 25 * time.Millisecond})
 			time.Sleep(hold(l))
 			s.mesh.fabric.lift(l.name)
 			return host + " 50±25 ms", true

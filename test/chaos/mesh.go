@@ -156,12 +156,14 @@ func (m *mesh) startStores() error {
 			return err
 		}
 	}
-	m.redis = m.process("redis", "redis", "redis-server", "--bind", m.hosts["redis"].ip, "--port", redisPort, "--dir", filepath.Join(m.dir, "redis"),
+	m.redis = m.process("redis", "redis", "redis-server", "--bind",
+		m.hosts["redis"].ip, "--port", redisPort, "--dir", filepath.Join(m.dir, "redis"),
 		"--appendonly", "yes", "--save", "", "--protected-mode", "no")
 	if err := m.redis.start(); err != nil {
 		return err
 	}
-	orders, err := json.Marshal(map[string]string{"data": filepath.Join(m.dir, "objects/data"), "sidecar": filepath.Join(m.dir, "objects/meta"),
+	orders, err := json.Marshal(map[string]string{"data": filepath.Join(m.dir, "objects/data"),
+		"sidecar": filepath.Join(m.dir, "objects/meta"),
 		"address": m.address("store", s3Port), "access_key": accessKey, "secret_key": secretKey})
 	if err != nil {
 		return err
@@ -264,12 +266,14 @@ func (m *mesh) clientAs(token string, servers ...string) *client.Client {
 	if len(servers) == 0 {
 		servers = m.urls()
 	}
-	return client.New(client.Config{Servers: servers, Token: m.token(token), HTTP: m.http, UserAgent: "chaos", Retries: -1, CallTimeout: 8 * time.Second})
+	return client.New(client.Config{Servers: servers, Token: m.token(token),
+		HTTP: m.http, UserAgent: "chaos", Retries: -1, CallTimeout: 8 * time.Second})
 }
 
 // patient returns a client that retries, as in real use.
 func (m *mesh) patient() *client.Client {
-	return client.New(client.Config{Servers: m.urls(), Token: m.token("admin"), HTTP: m.http, UserAgent: "chaos-patient", Retries: 40, CallTimeout: 10 * time.Second})
+	return client.New(client.Config{Servers: m.urls(), Token: m.token("admin"),
+		HTTP: m.http, UserAgent: "chaos-patient", Retries: 40, CallTimeout: 10 * time.Second})
 }
 
 func (m *mesh) startAgents() error {

@@ -180,7 +180,8 @@ func (m *mesh) joinByPaste(t *testing.T, name string, at *member) *member {
 	if err := os.MkdirAll(a.dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	a.process = m.process(name, name, append(append([]string{m.binary}, pasted[2:]...), "--data-dir", a.dir, "--name", name, "--label", "host="+name, "--stage-write", m.shared())...)
+	a.process = m.process(name, name, append(append([]string{m.binary}, pasted[2:]...),
+		"--data-dir", a.dir, "--name", name, "--label", "host="+name, "--stage-write", m.shared())...)
 	a.env = append(slices.Clone(m.shape.env), pasted[0])
 	if err := a.start(); err != nil {
 		t.Fatal(err)
@@ -325,7 +326,8 @@ type nodeWatch struct {
 
 func (m *mesh) watchNodes(t *testing.T, names ...string) *nodeWatch {
 	ctx, stop := context.WithCancel(t.Context())
-	w := &nodeWatch{stop: stop, ended: make(chan struct{}), began: time.Now(), changes: map[string][]string{}, last: map[string]api.NodeStatus{}}
+	w := &nodeWatch{stop: stop, ended: make(chan struct{}), began: time.Now(),
+		changes: map[string][]string{}, last: map[string]api.NodeStatus{}}
 	t.Cleanup(func() { stop(); <-w.ended })
 	c := m.client()
 	go func() {

@@ -263,7 +263,8 @@ func TestMembershipHeals(t *testing.T) {
 func (m *mesh) cli(args ...string) (string, error) {
 	var out bytes.Buffer
 	cmd := exec.Command(m.binary, args...)
-	cmd.Env = append(os.Environ(), "TUNEMESH_SERVER="+strings.Join(m.urls(), ","), "TUNEMESH_TOKEN="+m.token("admin"), "XDG_CONFIG_HOME="+filepath.Join(m.dir, "config"))
+	cmd.Env = append(os.Environ(), "TUNEMESH_SERVER="+strings.Join(m.urls(), ","),
+		"TUNEMESH_TOKEN="+m.token("admin"), "XDG_CONFIG_HOME="+filepath.Join(m.dir, "config"))
 	cmd.Stdout, cmd.Stderr = &out, &out
 	err := m.hosts["client"].do(cmd.Start)
 	if err == nil {

@@ -106,13 +106,14 @@ func number(text []byte, word, quantity string, into map[string]float64) {
 func (m *mesh) scrape(ctx context.Context, agent *member) []byte {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, network, address string) (conn net.Conn, err error) {
-		err = agent.host.do(func() error {
-			conn, err = (&net.Dialer{}).DialContext(ctx, network, address)
-			return err
-		})
-		return conn, err
-	}}
+	transport := &http.Transport{DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, network, address string) (conn net.Conn, err error) {
+			err = agent.host.do(func() error {
+				conn, err = (&net.Dialer{}).DialContext(ctx, network, address)
+				return err
+			})
+			return conn, err
+		}}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+net.JoinHostPort(agent.host.ip, agentMetricsPort)+"/metrics", nil)
 	if err != nil {
 		return nil
@@ -166,7 +167,8 @@ func (s *soak) growing(warm time.Duration, limit float64) []string {
 			if t.level == 0 {
 				continue
 			}
-			text := fmt.Sprintf("%-6s %-13s median %9.0f, %+6.2f %%/h (%+.2f to %+.2f), %d samples", name, quantity, t.level, t.perHour*100, t.low*100, t.high*100, t.samples)
+			text := fmt.Sprintf("%-6s %-13s median %9.0f, %+6.2f %%/h (%+.2f to %+.2f), %d samples",
+				name, quantity, t.level, t.perHour*100, t.low*100, t.high*100, t.samples)
 			s.mesh.say("%s", text)
 			if t.low > limit && name != "redis" && slices.Contains(limited, quantity) {
 				faults = append(faults, "I10: grows: "+text)

@@ -38,7 +38,8 @@ func percentiles(list []time.Duration) string {
 	list = slices.Clone(list)
 	slices.Sort(list)
 	at := func(p int) time.Duration { return list[min(len(list)-1, len(list)*p/100)].Round(time.Millisecond) }
-	return fmt.Sprintf("n=%d min %s p50 %s p90 %s p99 %s max %s", len(list), at(0), at(50), at(90), at(99), list[len(list)-1].Round(time.Millisecond))
+	return fmt.Sprintf("n=%d min %s p50 %s p90 %s p99 %s max %s",
+		len(list), at(0), at(50), at(90), at(99), list[len(list)-1].Round(time.Millisecond))
 }
 
 func median(list []time.Duration) time.Duration {
@@ -56,7 +57,8 @@ func median(list []time.Duration) time.Duration {
 func TestAStorm(t *testing.T) {
 	limit, minutes := envInt("TUNEMESH_CHAOS_FAULTS", 40), envInt("TUNEMESH_CHAOS_MINUTES", 2)
 	n := seed(t)
-	m := start(t, shape{servers: envInt("TUNEMESH_CHAOS_SERVERS", 3), agents: envInt("TUNEMESH_CHAOS_AGENTS", 3), smallDisks: true, injected: injectedBuild, snapshots: 500})
+	m := start(t, shape{servers: envInt("TUNEMESH_CHAOS_SERVERS", 3),
+		agents: envInt("TUNEMESH_CHAOS_AGENTS", 3), smallDisks: true, injected: injectedBuild, snapshots: 500})
 	w := newWorkload(m, n)
 	s := newStorm(w)
 	s.long = minutes > 5

@@ -133,7 +133,8 @@ func TestGossipFindsADeadMachineAndSparesALivingOne(t *testing.T) {
 		}
 		return lost(s) && s.Status == api.NodeDisconnected
 	})
-	t.Logf("a dead machine: lost by gossip after %.1f s, loses its lease after %.1f s", unseen.Sub(died).Seconds(), disconnected.Sub(died).Seconds())
+	t.Logf("a dead machine: lost by gossip after %.1f s, loses its lease after %.1f s",
+		unseen.Sub(died).Seconds(), disconnected.Sub(died).Seconds())
 	if took := disconnected.Sub(unseen); took > 5*time.Second {
 		t.Errorf("the lease ended %s after gossip had lost the node, want at most 5 s", took)
 	}

@@ -26,7 +26,8 @@ func TestReportsOfDataRacesAndPanicsAreFound(t *testing.T) {
 	if err := os.Mkdir(m.shared(), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	for path, text := range map[string]string{m.races() + ".123": "WARNING: DATA RACE\n", filepath.Join(m.dir, "s1.log"): "started\npanic: oh\n"} {
+	for path, text := range map[string]string{m.races() + ".123": "WARNING: DATA RACE\n",
+		filepath.Join(m.dir, "s1.log"): "started\npanic: oh\n"} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

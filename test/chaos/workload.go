@@ -56,7 +56,8 @@ type planned struct {
 }
 
 func newWorkload(m *mesh, seed uint64) *workload {
-	return &workload{mesh: m, history: invariant.NewHistory(), ledger: filepath.Join(m.shared(), "ledger"), token: m.token("admin"), seed: seed,
+	return &workload{mesh: m, history: invariant.NewHistory(),
+		ledger: filepath.Join(m.shared(), "ledger"), token: m.token("admin"), seed: seed,
 		jobs: map[string]*planned{}, readers: map[string]*invariant.Reader{}, ghosts: map[string]string{}, live: 12, training: 12}
 }
 
@@ -97,7 +98,8 @@ func tinyRows() []byte {
 	var b strings.Builder
 	b.WriteString("text,label\n")
 	for i := range 60 {
-		fmt.Fprintf(&b, "the %s number %d is %s,%s\n", []string{"apple", "hammer"}[i%2], i, []string{"ripe and sweet", "heavy and made of steel"}[i%2], []string{"fruit", "tool"}[i%2])
+		fmt.Fprintf(&b, "the %s number %d is %s,%s\n",
+			[]string{"apple", "hammer"}[i%2], i, []string{"ripe and sweet", "heavy and made of steel"}[i%2], []string{"fruit", "tool"}[i%2])
 	}
 	return []byte(b.String())
 }
@@ -206,7 +208,8 @@ func (w *workload) read(ctx context.Context, number int, ghost string, random *r
 	called := w.history.Now()
 	a := w.mesh.ask(ctx, w.token, w.anyServer(random), http.MethodGet, "/api/v1/nodes/"+ghost, nil, askLimit)
 	if n, err := invariant.Decode[api.Node](a); err == nil {
-		w.history.Add(number, called, invariant.Input{Kind: invariant.Read, Key: "node/" + ghost}, invariant.Output{Status: 200, Value: n.Drain, Index: n.Index})
+		w.history.Add(number, called, invariant.Input{Kind: invariant.Read, Key: "node/" + ghost},
+			invariant.Output{Status: 200, Value: n.Drain, Index: n.Index})
 	}
 }
 

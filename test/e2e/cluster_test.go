@@ -51,7 +51,8 @@ func (c *cluster) start(p *process, env ...string) {
 	c.t.Helper()
 	p.log = &lockedBuffer{}
 	p.cmd = exec.Command(binary(c.t), p.args...)
-	p.cmd.Env = append(os.Environ(), append([]string{"XDG_CONFIG_HOME=" + filepath.Join(c.dir, "config"), "TUNEMESH_S3_ACCESS_KEY=" + s3Access, "TUNEMESH_S3_SECRET_KEY=" + s3Secret}, env...)...)
+	p.cmd.Env = append(os.Environ(), append([]string{"XDG_CONFIG_HOME=" + filepath.Join(c.dir, "config"),
+		"TUNEMESH_S3_ACCESS_KEY=" + s3Access, "TUNEMESH_S3_SECRET_KEY=" + s3Secret}, env...)...)
 	p.cmd.Stdout, p.cmd.Stderr = p.log, p.log
 	if err := p.cmd.Start(); err != nil {
 		c.t.Fatal(err)
@@ -125,7 +126,8 @@ func newClusterWith(t *testing.T, proxy func(store string) string) *cluster {
 }
 
 func (c *cluster) args(name string) []string {
-	return []string{"controlplane", "--name", name, "--data-dir", filepath.Join(c.dir, name), "--http-addr", c.http[name], "--gossip-addr", c.gossip[name], "--s3-endpoint", c.s3}
+	return []string{"controlplane", "--name", name, "--data-dir", filepath.Join(c.dir, name),
+		"--http-addr", c.http[name], "--gossip-addr", c.gossip[name], "--s3-endpoint", c.s3}
 }
 
 // startStore starts the object store in its own process.
@@ -266,7 +268,8 @@ func (c *cluster) join(line, name string) *process {
 		c.t.Fatalf("token create prints %q", line)
 	}
 	dir := filepath.Join(c.dir, name)
-	a := &process{name: name, dir: dir, args: append(words[2:], "--data-dir", dir, "--name", name, "--gossip-addr", "127.0.0.1:0", "--metrics-addr", "")}
+	a := &process{name: name, dir: dir,
+		args: append(words[2:], "--data-dir", dir, "--name", name, "--gossip-addr", "127.0.0.1:0", "--metrics-addr", "")}
 	c.agents = append(c.agents, a)
 	c.start(a, powerMark+dir, words[0])
 	return a
@@ -280,7 +283,8 @@ func TestAClusterBootstrapsReplacesServersAndGrows(t *testing.T) {
 	ctx := t.Context()
 
 	out, err := c.cliAt("https://"+c.http["s2"], "token", "create", "--role", "node", "--ttl", "1h", "--uses", "2")
-	if err != nil || strings.Count(out, "\n") != 1 || !strings.HasPrefix(out, "TUNEMESH_TOKEN=M1") || !strings.HasSuffix(out, " --server https://"+c.http["s2"]+"\n") {
+	if err != nil || strings.Count(out, "\n") != 1 || !strings.HasPrefix(out, "TUNEMESH_TOKEN=M1") ||
+		!strings.HasSuffix(out, " --server https://"+c.http["s2"]+"\n") {
 		t.Fatalf("token create prints %q, %v", out, err)
 	}
 	for _, name := range []string{"ws1", "ws2"} {
@@ -359,13 +363,15 @@ func (c *cluster) runTheGuide() {
 		t.Fatal(err)
 	}
 	ran := 0
-	for _, at := range [][2]string{{"cluster", "Start a cluster"}, {"cluster", "Manage the servers"}, {"cluster", "Add workstations"}, {"cluster", "Backups"}, {"observability", "Metrics"}} {
+	for _, at := range [][2]string{{"cluster", "Start a cluster"}, {"cluster", "Manage the servers"},
+		{"cluster", "Add workstations"}, {"cluster", "Backups"}, {"observability", "Metrics"}} {
 		for _, block := range blocks(t, "docs/"+at[0]+".md", at[1], "sh") {
 			for line := range strings.Lines(block) {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				cmd := exec.CommandContext(ctx, "sh", "-c", line)
 				cmd.Dir = work
-				cmd.Env = append(os.Environ(), "PATH="+work+":"+os.Getenv("PATH"), "XDG_CONFIG_HOME="+filepath.Join(c.dir, "config"), "TUNEMESH_SERVER="+strings.Join(c.urls(), ","), "TUNEMESH_TOKEN="+c.token())
+				cmd.Env = append(os.Environ(), "PATH="+work+":"+os.Getenv("PATH"), "XDG_CONFIG_HOME="+filepath.Join(c.dir, "config"),
+					"TUNEMESH_SERVER="+strings.Join(c.urls(), ","), "TUNEMESH_TOKEN="+c.token())
 				out, err := cmd.CombinedOutput()
 				cancel()
 				if err != nil {
@@ -446,7 +452,8 @@ func (c *cluster) refuseBelowQuorum() {
 	}
 	gone, alive := others[0], others[1]
 	c.servers[gone].stop(syscall.SIGKILL)
-	if out, err := c.cli("cluster", "remove", alive); err == nil || !strings.Contains(err.Error(), "--force") || !strings.Contains(err.Error(), gone) {
+	if out, err := c.cli("cluster", "remove", alive); err == nil ||
+		!strings.Contains(err.Error(), "--force") || !strings.Contains(err.Error(), gone) {
 		t.Errorf("removing one of two live servers: %q, %v", out, err)
 	}
 	if out, err := c.cli("cluster", "remove", "nobody"); err == nil || !strings.Contains(err.Error(), "there is no server") {
@@ -530,7 +537,8 @@ func TestAnAddressThatOthersCannotReachIsRefused(t *testing.T) {
 		"loopback beside a remote peer": {[]string{"--http-addr", "127.0.0.1:0", "--join", "192.0.2.7:7700"}, "at the loopback address"},
 		"no address at all":             {[]string{"--http-addr", "0.0.0.0:0", "--join", "192.0.2.7:7700"}, "--advertise"},
 	} {
-		args := append([]string{"controlplane", "--data-dir", filepath.Join(dir, "s"), "--bootstrap-expect", "3", "--gossip-addr", "127.0.0.1:0"}, c.args...)
+		args := append([]string{"controlplane", "--data-dir", filepath.Join(dir, "s"),
+			"--bootstrap-expect", "3", "--gossip-addr", "127.0.0.1:0"}, c.args...)
 		cmd := exec.CommandContext(t.Context(), binary(t), args...)
 		cmd.Env = append(os.Environ(), "TUNEMESH_CLUSTER_SECRET="+newSecret(t))
 		out, err := cmd.CombinedOutput()

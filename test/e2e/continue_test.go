@@ -40,13 +40,16 @@ func TestAJobContinuesFromAnotherJobsAdapter(t *testing.T) {
 		return strings.Fields(strings.NewReplacer("more.csv", file, "JOB", first.ID).Replace(strings.TrimPrefix(line, "tunemesh ")))
 	}
 	said, err := m.cli(words(lines[0])...)
-	if err != nil || !strings.Contains(said, "training.init_adapter") || !strings.Contains(said, first.ID) || !strings.Contains(strings.Join(strings.Fields(said), " "), "training.rank 4: from the initial adapter") {
+	if err != nil || !strings.Contains(said, "training.init_adapter") || !strings.Contains(said, first.ID) ||
+		!strings.Contains(strings.Join(strings.Fields(said), " "), "training.rank 4: from the initial adapter") {
 		t.Errorf("the dry run: %v\n%s", err, said)
 	}
-	if said, err := m.cli(append(words(lines[0]), "--set", "training.rank=8")...); err == nil || !strings.Contains(err.Error(), "is 8, but the initial adapter was trained with 4") {
+	if said, err := m.cli(append(words(lines[0]), "--set", "training.rank=8")...); err == nil ||
+		!strings.Contains(err.Error(), "is 8, but the initial adapter was trained with 4") {
 		t.Errorf("another rank: %v\n%s", err, said)
 	}
-	if out, err := m.cli(append(words(lines[1]), "--set", "training.max_steps=3", "--set", "evaluation.max_samples=4", "--set", "export.skip_merged=true")...); err != nil {
+	if out, err := m.cli(append(words(lines[1]), "--set", "training.max_steps=3", "--set",
+		"evaluation.max_samples=4", "--set", "export.skip_merged=true")...); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	jobs, err := m.client().Jobs(t.Context())

@@ -45,7 +45,8 @@ func TestAPipelineOfShellAndPythonStages(t *testing.T) {
 
 	count, shout, join := stage(t, done, "count"), stage(t, done, "shout"), stage(t, done, "join")
 	if !count.StartedAt.Before(*shout.FinishedAt) || !shout.StartedAt.Before(*count.FinishedAt) {
-		t.Errorf("independent stages did not run in parallel: count %v-%v, shout %v-%v", count.StartedAt, count.FinishedAt, shout.StartedAt, shout.FinishedAt)
+		t.Errorf("independent stages did not run in parallel: count %v-%v, shout %v-%v",
+			count.StartedAt, count.FinishedAt, shout.StartedAt, shout.FinishedAt)
 	}
 	var out struct{ Lines, Letters int }
 	if err := json.Unmarshal(join.Output, &out); err != nil || out.Lines != 4 || out.Letters != len("HALLO!") {
@@ -115,11 +116,14 @@ func TestAFailingStageIsRetriedThenDeadThenResumed(t *testing.T) {
 	if err != nil || len(letters) != 1 {
 		t.Fatalf("dead letters: %v %v", letters, err)
 	}
-	if l := letters[0]; l.Stage != "flaky" || l.Error.Class != "transient" || len(l.Events) == 0 || !strings.Contains(pretty(l.Events), "trying the door") {
+	if l := letters[0]; l.Stage != "flaky" || l.Error.Class != "transient" ||
+		len(l.Events) == 0 || !strings.Contains(pretty(l.Events), "trying the door") {
 		t.Errorf("unexpected dead letter: %s", pretty(l))
 	}
 
-	if in := letters[0].Input; in == nil || !slices.ContainsFunc(in.Inputs, func(a api.StageArtifact) bool { return a.Stage == "source" && a.SHA256 == ds.SHA256 }) || string(in.PreviousOutput["count"]) == "" {
+	if in := letters[0].Input; in == nil || !slices.ContainsFunc(in.Inputs, func(a api.StageArtifact) bool {
+		return a.Stage == "source" && a.SHA256 == ds.SHA256
+	}) || string(in.PreviousOutput["count"]) == "" {
 		t.Errorf("the dead letter lacks the attempt's input: %s", pretty(in))
 	}
 
@@ -170,7 +174,8 @@ func TestAStageThatNeedsAGPUSaysWhyItWaits(t *testing.T) {
 	m := newMesh(t)
 	ds := m.upload("small.csv", []byte(smallCSV))
 	job := m.submit(api.JobSpec{DatasetID: ds.ID, Pipeline: &api.Pipeline{Stages: []api.StageSpec{
-		{Name: "hungry", Command: []string{"true"}, Requires: api.Requirements{GPUs: 1, GPUMemoryBytes: 8 << 30, Labels: map[string]string{"room": "none-such"}}},
+		{Name: "hungry", Command: []string{"true"},
+			Requires: api.Requirements{GPUs: 1, GPUMemoryBytes: 8 << 30, Labels: map[string]string{"room": "none-such"}}},
 	}}})
 	deadline := time.Now().Add(20 * time.Second)
 	for {

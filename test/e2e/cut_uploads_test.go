@@ -86,7 +86,8 @@ func TestEveryArtifactIsRightWhenTheStoreCutsEveryThirdUpload(t *testing.T) {
 	}
 	defer store.Close()
 	sum := sha256.Sum256(data)
-	named := []api.Artifact{{Name: file, Bucket: api.BucketDatasets, Key: dataset.Key, Size: int64(len(data)), SHA256: hex.EncodeToString(sum[:])}}
+	named := []api.Artifact{{Name: file, Bucket: api.BucketDatasets,
+		Key: dataset.Key, Size: int64(len(data)), SHA256: hex.EncodeToString(sum[:])}}
 	for _, s := range job.Stages {
 		named = append(named, s.Artifacts...)
 	}

@@ -135,7 +135,8 @@ func TestTheBucketLayout(t *testing.T) {
 		if err != nil || len(files) != 1 {
 			t.Fatalf("files: %v %v", files, err)
 		}
-		a, err := j.Ask(t.Context(), llamacpp.Request{Model: files[0], Texts: []string{"<|im_start|>user\nhello<|im_end|>\n"}, Sequences: [][]int32{{1, 300, 301, 302}}})
+		a, err := j.Ask(t.Context(),
+			llamacpp.Request{Model: files[0], Texts: []string{"<|im_start|>user\nhello<|im_end|>\n"}, Sequences: [][]int32{{1, 300, 301, 302}}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -155,7 +156,8 @@ func TestTheExamplesOfTheStageContractWork(t *testing.T) {
 		t.Fatal(err)
 	}
 	ds := m.upload("small.csv", []byte(smallCSV))
-	job := m.await(m.submit(api.JobSpec{DatasetID: ds.ID, Pipeline: &api.Pipeline{Stages: []api.StageSpec{{Name: "count", Command: []string{stagePath}}}}}).ID, time.Minute)
+	job := m.await(m.submit(api.JobSpec{DatasetID: ds.ID,
+		Pipeline: &api.Pipeline{Stages: []api.StageSpec{{Name: "count", Command: []string{stagePath}}}}}).ID, time.Minute)
 	if job.State != api.JobSucceeded || !strings.Contains(string(stage(t, job, "count").Output), `"lines":`) {
 		t.Errorf("the example's job is %s: %s", job.State, pretty(job.Stages))
 	}

@@ -83,7 +83,8 @@ func TestDoctorFindsThisMachineFit(t *testing.T) {
 
 	c, code = doctor(t, "--server", server, "--token", "tm_nobody_nothing")
 	i := len(c.Findings) - 1
-	if code != 1 || c.OK || c.Findings[i].Check != "store" || c.Findings[i].Status != "failed" || !strings.Contains(c.Findings[i].Hint, "token create") {
+	if code != 1 || c.OK || c.Findings[i].Check != "store" ||
+		c.Findings[i].Status != "failed" || !strings.Contains(c.Findings[i].Hint, "token create") {
 		t.Errorf("with an invalid token: exit code %d, %+v", code, c.Findings)
 	}
 	c, code = doctor(t, "--server", "http://"+freeAddr(t), "--token", token.Token)

@@ -18,7 +18,8 @@ func (c *cluster) verb(args ...string) *verb {
 	c.t.Helper()
 	v := &verb{t: c.t, log: &lockedBuffer{}, done: make(chan struct{})}
 	v.cmd = exec.Command(binary(c.t), args...)
-	v.cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+filepath.Join(c.dir, "config"), "TUNEMESH_SERVER="+strings.Join(c.urls(), ","), "TUNEMESH_TOKEN="+c.token())
+	v.cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+filepath.Join(c.dir, "config"),
+		"TUNEMESH_SERVER="+strings.Join(c.urls(), ","), "TUNEMESH_TOKEN="+c.token())
 	v.cmd.Stdout, v.cmd.Stderr = v.log, v.log
 	if err := v.cmd.Start(); err != nil {
 		c.t.Fatal(err)
@@ -117,7 +118,8 @@ func TestANodeIsDrained(t *testing.T) {
 
 	// Whether the wait times out or is interrupted, the node keeps draining.
 	v := c.verb("node", "drain", name[node], "--wait", "--timeout", "2s")
-	if code := v.ends(30 * time.Second); code != 1 || !strings.Contains(v.log.String(), "timed out") || !strings.Contains(v.log.String(), "keeps draining") {
+	if code := v.ends(30 * time.Second); code != 1 || !strings.Contains(v.log.String(), "timed out") ||
+		!strings.Contains(v.log.String(), "keeps draining") {
 		t.Errorf("after its time-out: exit code %d\n%s", code, v.log)
 	}
 	v = c.verb("node", "drain", node, "--wait")
@@ -190,7 +192,8 @@ func (c *cluster) cordoned(drained, free, flag string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	job, err := c.client().SubmitJob(t.Context(), api.JobSpec{DatasetID: ds.ID, Pipeline: &api.Pipeline{Stages: []api.StageSpec{untilFlag("wait", flag)}}})
+	job, err := c.client().SubmitJob(t.Context(),
+		api.JobSpec{DatasetID: ds.ID, Pipeline: &api.Pipeline{Stages: []api.StageSpec{untilFlag("wait", flag)}}})
 	if err != nil {
 		t.Fatal(err)
 	}

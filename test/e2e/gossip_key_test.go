@@ -78,7 +78,8 @@ func TestTheGossipKeyIsExchangedOnALiveMesh(t *testing.T) {
 		looks++
 		time.Sleep(200 * time.Millisecond)
 	}
-	if code := v.ends(time.Second); code != 0 || !strings.Contains(v.log.String(), "The members learn to accept") || !strings.Contains(v.log.String(), "They still accept") || !strings.Contains(v.log.String(), "Gossip uses only the key") {
+	if code := v.ends(time.Second); code != 0 || !strings.Contains(v.log.String(), "The members learn to accept") ||
+		!strings.Contains(v.log.String(), "They still accept") || !strings.Contains(v.log.String(), "Gossip uses only the key") {
 		t.Fatalf("exit code %d\n%s", code, v.log)
 	}
 	after, err := c.client().GossipKey(t.Context())

@@ -44,7 +44,8 @@ func (d *documented) command(ctx context.Context, line string) *exec.Cmd {
 	line = strings.ReplaceAll(line, "bin/tunemesh", "bin/"+filepath.Base(binary(d.t)))
 	cmd := exec.CommandContext(ctx, "sh", "-c", "exec "+line)
 	cmd.Dir = d.work
-	cmd.Env = append(os.Environ(), d.m.mark, "XDG_CONFIG_HOME="+filepath.Join(d.m.dir, "config"), "XDG_CACHE_HOME="+filepath.Join(d.m.dir, "cache")) // dev has logged this user in
+	cmd.Env = append(os.Environ(), d.m.mark, "XDG_CONFIG_HOME="+filepath.Join(d.m.dir, "config"),
+		"XDG_CACHE_HOME="+filepath.Join(d.m.dir, "cache")) // dev has logged this user in
 	return cmd
 }
 
@@ -168,7 +169,8 @@ func TestTheCommandsOfTheInferenceGuideWork(t *testing.T) {
 	t.Run("a tuned model", func(t *testing.T) {
 		d := d.in(t)
 		ds := m.upload("support-tickets.csv", tickets(t))
-		job := m.await(m.submit(api.JobSpec{DatasetID: ds.ID, Config: []byte(`{"task":"classification","training":{"max_steps":3},"evaluation":{"max_samples":4}}`)}).ID, 5*time.Minute)
+		job := m.await(m.submit(api.JobSpec{DatasetID: ds.ID, Config: []byte(`{"task":"classification","training":{"max_steps":3},"evaluation":{"max_samples":4}}`)}).ID,
+			5*time.Minute)
 		if job.State != api.JobSucceeded {
 			t.Fatalf("job is %s: %s", job.State, job.Reason)
 		}

@@ -110,7 +110,8 @@ func TestBadFilesAreRefusedWithRowAndColumn(t *testing.T) {
 		}
 	}
 
-	if _, err := m.client().UploadDataset(t.Context(), "empty.csv", strings.NewReader(""), 0); err == nil || !strings.Contains(err.Error(), "empty") {
+	if _, err := m.client().UploadDataset(t.Context(), "empty.csv", strings.NewReader(""), 0); err == nil ||
+		!strings.Contains(err.Error(), "empty") {
 		t.Errorf("an empty file: %v", err)
 	}
 }

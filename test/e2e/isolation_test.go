@@ -22,7 +22,8 @@ func TestACustomStageCannotReadTheSecretsOfTheMesh(t *testing.T) {
 		t.Skip(i.Detail)
 	}
 	var secrets []string
-	names := map[string]bool{"admin.token": true, "node.token": true, "identity.json": true, "node.key": true, "membership.json": true, "context.json": true}
+	names := map[string]bool{"admin.token": true, "node.token": true,
+		"identity.json": true, "node.key": true, "membership.json": true, "context.json": true}
 	if err := filepath.WalkDir(m.dir, func(path string, d fs.DirEntry, err error) error {
 		if err == nil && names[d.Name()] {
 			secrets = append(secrets, path)
@@ -35,7 +36,8 @@ func TestACustomStageCannotReadTheSecretsOfTheMesh(t *testing.T) {
 kill -9 %[2]d 2>/dev/null && echo "GOT to kill the mesh"
 echo TRIED; printf '{"status":"success"}' > "$TUNEMESH_RESULT"`, strings.Join(secrets, " "), m.cmd.Process.Pid)
 	ds := m.upload("small.csv", []byte(smallCSV))
-	job := m.await(m.submit(api.JobSpec{DatasetID: ds.ID, Pipeline: &api.Pipeline{Stages: []api.StageSpec{{Name: "spy", Command: []string{"sh", "-c", script}}}}}).ID, time.Minute)
+	job := m.await(m.submit(api.JobSpec{DatasetID: ds.ID,
+		Pipeline: &api.Pipeline{Stages: []api.StageSpec{{Name: "spy", Command: []string{"sh", "-c", script}}}}}).ID, time.Minute)
 	var printed []string
 	if err := m.client().Events(t.Context(), job.ID, 0, false, func(e api.Event) error {
 		if e.Type == api.EventLog {

@@ -25,7 +25,8 @@ func TestTheNodesCheckCommandCanRejectAnExport(t *testing.T) {
 	})
 	done := m.await(job.ID, 3*time.Minute)
 	export := stage(t, done, "export")
-	if done.State != api.JobFailed || export.Error == nil || export.Error.Code != "EXPORT_DIFFERS" || !strings.Contains(export.Error.Message, "false failed to check "+job.ID+"_Q8_0.gguf") {
+	if done.State != api.JobFailed || export.Error == nil || export.Error.Code != "EXPORT_DIFFERS" ||
+		!strings.Contains(export.Error.Message, "false failed to check "+job.ID+"_Q8_0.gguf") {
 		t.Errorf("job is %s: %s\n%s", done.State, done.Reason, pretty(done.Stages))
 	}
 }

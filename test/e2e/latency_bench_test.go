@@ -24,7 +24,8 @@ func BenchmarkSubmitToRunning(b *testing.B) {
 	}
 	m := newMesh(b)
 	ds := m.upload("small.csv", []byte(smallCSV))
-	spec := api.JobSpec{DatasetID: ds.ID, Pipeline: &api.Pipeline{Stages: []api.StageSpec{{Name: "only", Command: []string{"true"}, MaxAttempts: 1}}}}
+	spec := api.JobSpec{DatasetID: ds.ID,
+		Pipeline: &api.Pipeline{Stages: []api.StageSpec{{Name: "only", Command: []string{"true"}, MaxAttempts: 1}}}}
 	var waits []time.Duration
 	for range b.N {
 		for range jobs {

@@ -90,7 +90,8 @@ func freeAddr(t testing.TB) string {
 func newMesh(t testing.TB, programs ...string) *mesh {
 	t.Helper()
 	dir := t.TempDir()
-	m := &mesh{t: t, dir: dir, programs: append(programs, "testdata"), addr: freeAddr(t), raft: freeAddr(t), mark: "TUNEMESH_E2E_MARK=" + filepath.Base(dir) + fmt.Sprint(time.Now().UnixNano())}
+	m := &mesh{t: t, dir: dir, programs: append(programs, "testdata"), addr: freeAddr(t),
+		raft: freeAddr(t), mark: "TUNEMESH_E2E_MARK=" + filepath.Base(dir) + fmt.Sprint(time.Now().UnixNano())}
 	t.Cleanup(func() {
 		m.stop()
 		if t.Failed() {
@@ -206,7 +207,8 @@ func (m *mesh) processes() []int {
 		}
 		env, err := os.ReadFile(filepath.Join("/proc", e.Name(), "environ"))
 		line, _ := os.ReadFile(filepath.Join("/proc", e.Name(), "cmdline"))
-		if err == nil && (bytes.Contains(env, []byte(m.mark)) || bytes.Contains(env, []byte(m.dir+"/")) || bytes.Contains(line, []byte(m.dir+"/"))) {
+		if err == nil && (bytes.Contains(env, []byte(m.mark)) ||
+			bytes.Contains(env, []byte(m.dir+"/")) || bytes.Contains(line, []byte(m.dir+"/"))) {
 			pids = append(pids, pid)
 		}
 	}
@@ -238,7 +240,8 @@ func (m *mesh) client() *client.Client {
 // cli runs a client command against the mesh and returns its standard output.
 func (m *mesh) cli(args ...string) (string, error) {
 	cmd := exec.CommandContext(m.t.Context(), binary(m.t), args...)
-	cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+filepath.Join(m.dir, "config"), "TUNEMESH_SERVER=http://"+m.addr, "TUNEMESH_TOKEN="+m.token())
+	cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+filepath.Join(m.dir, "config"),
+		"TUNEMESH_SERVER=http://"+m.addr, "TUNEMESH_TOKEN="+m.token())
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

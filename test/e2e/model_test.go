@@ -24,7 +24,8 @@ func TestAnImportedModelIsTrained(t *testing.T) {
 		t.Fatal(err)
 	}
 	var made api.Model
-	if err := json.Unmarshal([]byte(out), &made); err != nil || made.Name != "my-model" || made.Parameters == 0 || made.Architecture != "LlamaForCausalLM" {
+	if err := json.Unmarshal([]byte(out), &made); err != nil || made.Name != "my-model" ||
+		made.Parameters == 0 || made.Architecture != "LlamaForCausalLM" {
 		t.Fatalf("%s: %v", out, err)
 	}
 	again, err := m.cli("model", "import", folder, "--json")

@@ -66,7 +66,8 @@ func newObserved(t *testing.T) *observed {
 	t.Helper()
 	binary(t)
 	prometheus, redis := tool(t, "prometheus", "prometheus"), tool(t, "redis-server", "redis-server")
-	o := &observed{cluster: &cluster{t: t, dir: t.TempDir(), servers: map[string]*process{}, http: map[string]string{}, gossip: map[string]string{}}}
+	o := &observed{cluster: &cluster{t: t, dir: t.TempDir(),
+		servers: map[string]*process{}, http: map[string]string{}, gossip: map[string]string{}}}
 	t.Cleanup(func() {
 		for _, p := range append(o.agents, o.servers["s1"]) {
 			p.stop(os.Interrupt)
@@ -79,8 +80,9 @@ func newObserved(t *testing.T) *observed {
 	host, port, _ := strings.Cut(events, ":")
 	o.launch("redis", redis, "--bind", host, "--port", port, "--save", "", "--dir", o.dir)
 	o.http["s1"], o.gossip["s1"] = freeAddr(t), freeAddr(t)
-	s := &process{name: "s1", dir: filepath.Join(o.dir, "s1"), args: []string{"controlplane", "--bootstrap", "--name", "s1", "--data-dir", filepath.Join(o.dir, "s1"),
-		"--http-addr", o.http["s1"], "--gossip-addr", o.gossip["s1"], "--redis-url", "redis://" + events}}
+	s := &process{name: "s1", dir: filepath.Join(o.dir, "s1"),
+		args: []string{"controlplane", "--bootstrap", "--name", "s1", "--data-dir", filepath.Join(o.dir, "s1"),
+			"--http-addr", o.http["s1"], "--gossip-addr", o.gossip["s1"], "--redis-url", "redis://" + events}}
 	o.servers["s1"] = s
 	o.start(s)
 	o.eventually("the server is ready", func() string {
@@ -149,7 +151,8 @@ func (o *observed) startPrometheus(program string) {
 	}
 	config = bytes.ReplaceAll(config, []byte("localhost:7700"), []byte(o.http["s1"]))
 	config = bytes.ReplaceAll(config, []byte("_interval: 15s"), []byte("_interval: 1s")) // to be done sooner
-	for name, data := range map[string][]byte{"prometheus.yml": config, "ca.pem": ca, "tunemesh.token": []byte(o.run("token", "create", "--role", "metrics", "--name", "prometheus"))} {
+	for name, data := range map[string][]byte{"prometheus.yml": config, "ca.pem": ca,
+		"tunemesh.token": []byte(o.run("token", "create", "--role", "metrics", "--name", "prometheus"))} {
 		if err := os.WriteFile(filepath.Join(dir, name), data, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -254,7 +257,8 @@ func panels(t *testing.T) map[string]string {
 		}
 		for _, p := range board.Panels {
 			for i, q := range p.Targets {
-				queries[fmt.Sprintf("%s: %s, query %d", filepath.Base(file), p.Title, i+1)] = strings.NewReplacer("$job", ".*", "$node", ".*").Replace(q.Expr)
+				queries[fmt.Sprintf("%s: %s, query %d",
+					filepath.Base(file), p.Title, i+1)] = strings.NewReplacer("$job", ".*", "$node", ".*").Replace(q.Expr)
 			}
 		}
 	}

@@ -116,7 +116,8 @@ func TestAClusterIsRecoveredFromOneServersDisk(t *testing.T) {
 	c.servers["s1"].stop(os.Interrupt)
 
 	out, code := c.recover("s1")
-	if code != 4 || !strings.Contains(out, "Data loss:") || !strings.Contains(out, "s2") || !strings.Contains(out, "1 unfinished job") || !strings.Contains(out, "--yes") {
+	if code != 4 || !strings.Contains(out, "Data loss:") || !strings.Contains(out, "s2") ||
+		!strings.Contains(out, "1 unfinished job") || !strings.Contains(out, "--yes") {
 		t.Errorf("without --yes: exit code %d\n%s", code, out)
 	}
 	out, code = c.recover("s1", "--yes", "--json")
@@ -127,7 +128,8 @@ func TestAClusterIsRecoveredFromOneServersDisk(t *testing.T) {
 		Index  uint64
 		Others []struct{ Name string }
 	}
-	if err := json.Unmarshal([]byte(out), &done); err != nil || code != 0 || !done.Done || len(done.Others) != 2 || done.Index < done.Last+1<<32 {
+	if err := json.Unmarshal([]byte(out), &done); err != nil || code != 0 ||
+		!done.Done || len(done.Others) != 2 || done.Index < done.Last+1<<32 {
 		t.Fatalf("exit code %d, %v\n%s", code, err, out)
 	}
 	if info, err := os.Stat(filepath.Join(done.Backup, "raft.db")); err != nil || info.Size() == 0 {

@@ -17,7 +17,8 @@ func (c *cluster) replica(name string) (*process, *client.Client) {
 	c.t.Helper()
 	c.http[name], c.gossip[name] = freeAddr(c.t), freeAddr(c.t)
 	args := c.args(name)
-	p := &process{name: name, dir: filepath.Join(c.dir, name), args: append(args[:len(args)-2], "--read-replica", "--cluster-secret-file", c.secret, "--join", strings.Join([]string{c.http["s1"], c.http["s2"], c.http["s3"]}, ","))}
+	p := &process{name: name, dir: filepath.Join(c.dir, name), args: append(args[:len(args)-2], "--read-replica",
+		"--cluster-secret-file", c.secret, "--join", strings.Join([]string{c.http["s1"], c.http["s2"], c.http["s3"]}, ","))}
 	c.servers[name] = p
 	began := time.Now()
 	c.start(p)
@@ -58,7 +59,8 @@ func TestReadReplicasComeAndGo(t *testing.T) {
 	if got, err := own.Dataset(t.Context(), ds.ID); err != nil || got.ID != ds.ID {
 		t.Errorf("the replica does not know its own upload: %v", err)
 	}
-	if out, err := c.cliAt("https://"+c.http["r1"], "status"); err != nil || strings.Contains(out, "Server r2 does not respond") || !strings.Contains(out, "replica, gone") {
+	if out, err := c.cliAt("https://"+c.http["r1"], "status"); err != nil ||
+		strings.Contains(out, "Server r2 does not respond") || !strings.Contains(out, "replica, gone") {
 		t.Errorf("status prints %s, %v", out, err)
 	}
 	c.start(c.servers[leader(list)])

@@ -47,7 +47,8 @@ func (c *spanCollector) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		for _, scope := range group.ScopeSpans {
 			for _, s := range scope.Spans {
-				c.spans = append(c.spans, span{hex.EncodeToString(s.TraceId), hex.EncodeToString(s.SpanId), hex.EncodeToString(s.ParentSpanId), s.Name, service})
+				c.spans = append(c.spans,
+					span{hex.EncodeToString(s.TraceId), hex.EncodeToString(s.SpanId), hex.EncodeToString(s.ParentSpanId), s.Name, service})
 			}
 		}
 	}
@@ -72,8 +73,9 @@ func TestTheSpansOfAJobFormOneTree(t *testing.T) {
 	m := newMesh(t)
 	ds := m.upload("small.csv", []byte(smallCSV))
 	job := m.submit(api.JobSpec{DatasetID: ds.ID, Pipeline: &api.Pipeline{
-		Stages: []api.StageSpec{{Name: "dataset"}, {Name: "validation"}, {Name: "mine", Command: []string{"sh", "-c", `echo "parent=$TRACEPARENT headers=$OTEL_EXPORTER_OTLP_HEADERS"; echo "{\"status\":\"success\"}" > "$TUNEMESH_RESULT"`}}},
-		Edges:  []api.Edge{{From: "dataset", To: "validation"}, {From: "validation", To: "mine"}},
+		Stages: []api.StageSpec{{Name: "dataset"}, {Name: "validation"},
+			{Name: "mine", Command: []string{"sh", "-c", `echo "parent=$TRACEPARENT headers=$OTEL_EXPORTER_OTLP_HEADERS"; echo "{\"status\":\"success\"}" > "$TUNEMESH_RESULT"`}}},
+		Edges: []api.Edge{{From: "dataset", To: "validation"}, {From: "validation", To: "mine"}},
 	}})
 	if done := m.await(job.ID, time.Minute); done.State != api.JobSucceeded {
 		t.Fatalf("job is %s: %s", done.State, pretty(done.Stages))

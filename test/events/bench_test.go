@@ -157,15 +157,19 @@ func (c *cluster) attempt(i int) (job string, fence uint64) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	c.must(state.UpsertNode{At: time.Now(), Node: api.Node{ID: id.NodeID, Name: "n", Capability: api.Capability{CPU: api.CPU{Cores: 64}, MemoryBytes: 64 << 30}}})
+	c.must(state.UpsertNode{At: time.Now(),
+		Node: api.Node{ID: id.NodeID, Name: "n", Capability: api.Capability{CPU: api.CPU{Cores: 64}, MemoryBytes: 64 << 30}}})
 	job = fmt.Sprintf("01BENCH%d", i)
-	c.must(state.CreateJob{Spec: api.JobSpec{ID: job}, Pipeline: api.Pipeline{Stages: []api.StageSpec{{Name: "s", Kind: api.KindCustom, Command: []string{"x"}, MaxAttempts: 1, MaxDisconnect: "1h"}}}, At: time.Now()})
+	c.must(state.CreateJob{Spec: api.JobSpec{ID: job},
+		Pipeline: api.Pipeline{Stages: []api.StageSpec{{Name: "s", Kind: api.KindCustom,
+			Command: []string{"x"}, MaxAttempts: 1, MaxDisconnect: "1h"}}}, At: time.Now()})
 	for {
 		// The leader may have placed it first.
 		if list := c.store.Attempts(job); len(list) > 0 {
 			return job, list[0].Fence
 		}
-		_, _ = c.apply(state.PlaceAttempts{Placements: []state.Placement{{JobID: job, Stage: "s", NodeID: id.NodeID, Devices: api.Devices{CPUCores: 1}, At: time.Now()}}})
+		_, _ = c.apply(state.PlaceAttempts{
+			Placements: []state.Placement{{JobID: job, Stage: "s", NodeID: id.NodeID, Devices: api.Devices{CPUCores: 1}, At: time.Now()}}})
 	}
 }
 

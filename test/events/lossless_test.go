@@ -149,7 +149,8 @@ func TestArchivingDoesNotChangeWhatReadersReceive(t *testing.T) {
 	const sse, lines = "text/event-stream", "application/x-ndjson"
 	look := func() (out []string) {
 		for _, accept := range []string{sse, lines} {
-			for _, query := range []string{"follow=false", "", "after=2999", "after=7&type=state", "type=metric&stage=s1", "follow=false&after=3000", "after=99999&stage=none&follow=false"} {
+			for _, query := range []string{"follow=false", "", "after=2999", "after=7&type=state",
+				"type=metric&stage=s1", "follow=false&after=3000", "after=99999&stage=none&follow=false"} {
 				if strings.HasPrefix(query, "after=99999") && accept == lines {
 					continue // refused: there is no such event
 				}

@@ -193,8 +193,10 @@ func (c *cluster) open(i int) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	s.d = dispatch.New(dispatch.Config{Raft: s, Store: c.store, Events: events.Projection{Log: s.whole}, Archiver: archiver{s.whole}, NewLeaderGrace: time.Minute})
-	if s.rest, err = rest.New(rest.Config{Raft: s, Store: c.store, Dispatch: s.d, Events: s.whole, Objects: c.objects, Version: api.Version{Version: "test"}}); err != nil {
+	s.d = dispatch.New(dispatch.Config{Raft: s, Store: c.store,
+		Events: events.Projection{Log: s.whole}, Archiver: archiver{s.whole}, NewLeaderGrace: time.Minute})
+	if s.rest, err = rest.New(rest.Config{Raft: s, Store: c.store, Dispatch: s.d,
+		Events: s.whole, Objects: c.objects, Version: api.Version{Version: "test"}}); err != nil {
 		c.t.Fatal(err)
 	}
 	listener := s.first
@@ -218,7 +220,8 @@ func (s *server) close() {
 // archiver gives the leader's loop access to the archive.
 type archiver struct{ log *archive.Log }
 
-func (a archiver) Archive(ctx context.Context, job string, recorded []api.EventArchive, transitions uint64, lines map[uint64]uint64, anyway bool) (*api.EventArchive, string, error) {
+func (a archiver) Archive(ctx context.Context, job string, recorded []api.EventArchive,
+	transitions uint64, lines map[uint64]uint64, anyway bool) (*api.EventArchive, string, error) {
 	return a.log.Archive(ctx, job, recorded, archive.Want{Transitions: transitions, Lines: lines, Anyway: anyway})
 }
 func (a archiver) Finish(context.Context, string) error { return nil }
@@ -299,7 +302,8 @@ func (c *cluster) agent(change ...func(*nodeagent.Config)) (dir string, end func
 		Dir: filepath.Join(c.dir, "agent"), Name: "test", Executable: exe, HeartbeatInterval: time.Second, PollWait: 5 * time.Second,
 		RetryBase: 20 * time.Millisecond, RetryMax: 200 * time.Millisecond, ProbeInterval: 300 * time.Millisecond,
 		Detect: func(context.Context, string) api.Capability {
-			return api.Capability{OS: "linux", Arch: "amd64", CPU: api.CPU{Cores: 8}, MemoryBytes: 8 << 30, DiskBytes: 100 << 30, Launchers: []string{"local"},
+			return api.Capability{OS: "linux", Arch: "amd64", CPU: api.CPU{Cores: 8},
+				MemoryBytes: 8 << 30, DiskBytes: 100 << 30, Launchers: []string{"local"},
 				Engines: []api.Engine{{Name: "native", Available: true, Devices: []string{"cpu"}}}}
 		},
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError})),
@@ -343,7 +347,8 @@ func (c *cluster) submit(rate float64, lines ...int) string {
 	}
 	p := &api.Pipeline{}
 	for i, n := range lines {
-		p.Stages = append(p.Stages, api.StageSpec{Name: fmt.Sprint("s", i), Kind: api.KindCustom, Command: []string{exe, "emit", strconv.Itoa(n), fmt.Sprint(rate)}})
+		p.Stages = append(p.Stages,
+			api.StageSpec{Name: fmt.Sprint("s", i), Kind: api.KindCustom, Command: []string{exe, "emit", strconv.Itoa(n), fmt.Sprint(rate)}})
 		if i > 0 {
 			p.Edges = append(p.Edges, api.Edge{From: fmt.Sprint("s", i-1), To: fmt.Sprint("s", i)})
 		}
@@ -354,7 +359,8 @@ func (c *cluster) submit(rate float64, lines ...int) string {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	c.must(state.CreateDataset{Dataset: api.Dataset{ID: "ds_1", Name: "t.csv", Format: "csv", Size: 1, SHA256: file.SHA256, Key: "raw/ds_1.csv", CreatedAt: time.Unix(1, 0)}})
+	c.must(state.CreateDataset{Dataset: api.Dataset{ID: "ds_1", Name: "t.csv", Format: "csv",
+		Size: 1, SHA256: file.SHA256, Key: "raw/ds_1.csv", CreatedAt: time.Unix(1, 0)}})
 	job, err := user.SubmitJob(ctx, api.JobSpec{DatasetID: "ds_1", Pipeline: p})
 	if err != nil {
 		c.t.Fatal(err)
@@ -458,7 +464,8 @@ func startRedis(t testing.TB, args ...string) *redisServer {
 func (r *redisServer) start() {
 	r.t.Helper()
 	_, port, _ := net.SplitHostPort(r.addr)
-	args := append([]string{"--bind", "127.0.0.1", "--port", port, "--dir", r.dir, "--appendonly", "yes", "--save", "", "--daemonize", "no"}, r.args...)
+	args := append([]string{"--bind", "127.0.0.1", "--port", port, "--dir", r.dir, "--appendonly", "yes", "--save", "", "--daemonize", "no"},
+		r.args...)
 	r.cmd = exec.Command("redis-server", args...)
 	if err := r.cmd.Start(); err != nil {
 		r.t.Fatal(err)

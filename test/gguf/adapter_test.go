@@ -60,7 +60,8 @@ func TestSameLogitsWithAdapter(t *testing.T) {
 			tensors = append(tensors, adapter.Tensor{Name: name, Rows: p.Shape[0], Cols: p.Shape[1], Data: p.Data})
 		}
 		folder := filepath.Join(t.TempDir(), "adapter")
-		if err := adapter.Save(folder, adapter.NewConfig("base", 4, 8, 0, rs, []string{"q_proj", "k_proj", "v_proj", "o_proj", "gate_proj", "up_proj", "down_proj"}), tensors); err != nil {
+		if err := adapter.Save(folder, adapter.NewConfig("base", 4, 8, 0, rs,
+			[]string{"q_proj", "k_proj", "v_proj", "o_proj", "gate_proj", "up_proj", "down_proj"}), tensors); err != nil {
 			t.Fatal(err)
 		}
 		lora := filepath.Join(t.TempDir(), "adapter.gguf")

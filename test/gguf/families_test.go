@@ -22,19 +22,22 @@ func families(vocab int) map[string]llama {
 		with("sliding_window", 16).with("rope_theta", 1e6).with("rope_local_base_freq", 1e4).with("query_pre_attn_scalar", 32).
 		with("sliding_window_pattern", 6)
 	return map[string]llama{
-		"llama":         base,
-		"llama-linear":  base.with("rope_scaling", map[string]any{"rope_type": "linear", "factor": 2.0}),
-		"llama-llama3":  base.with("rope_theta", 500000.0).with("rope_scaling", llama3Scaling),
-		"mistral":       base.with("architectures", []string{"MistralForCausalLM"}).with("model_type", "mistral").with("sliding_window", nil).with("tie_word_embeddings", false),
-		"qwen2":         base.with("architectures", []string{"Qwen2ForCausalLM"}).with("model_type", "qwen2").with("head_dim", 16),
-		"qwen2-untied":  base.with("architectures", []string{"Qwen2ForCausalLM"}).with("model_type", "qwen2").with("head_dim", 16).with("tie_word_embeddings", false),
+		"llama":        base,
+		"llama-linear": base.with("rope_scaling", map[string]any{"rope_type": "linear", "factor": 2.0}),
+		"llama-llama3": base.with("rope_theta", 500000.0).with("rope_scaling", llama3Scaling),
+		"mistral": base.with("architectures", []string{"MistralForCausalLM"}).with("model_type", "mistral").with("sliding_window",
+			nil).with("tie_word_embeddings", false),
+		"qwen2": base.with("architectures", []string{"Qwen2ForCausalLM"}).with("model_type", "qwen2").with("head_dim", 16),
+		"qwen2-untied": base.with("architectures", []string{"Qwen2ForCausalLM"}).with("model_type", "qwen2").with("head_dim", 16).with(
+			"tie_word_embeddings", false),
 		"qwen3":         base.with("architectures", []string{"Qwen3ForCausalLM"}).with("model_type", "qwen3").with("rope_theta", 1e6),
 		"gemma3":        gemma,
 		"gemma3-linear": gemma.with("rope_scaling", map[string]any{"rope_type": "linear", "factor": 8.0}),
 	}
 }
 
-var llama3Scaling = map[string]any{"rope_type": "llama3", "factor": 8.0, "low_freq_factor": 1.0, "high_freq_factor": 4.0, "original_max_position_embeddings": 64}
+var llama3Scaling = map[string]any{"rope_type": "llama3", "factor": 8.0,
+	"low_freq_factor": 1.0, "high_freq_factor": 4.0, "original_max_position_embeddings": 64}
 
 var familyPrompts = []string{
 	strings.Repeat("The mesh places each stage of a job on a node; Übergröße 123 今天 🎉\n", 3),

@@ -92,7 +92,8 @@ func prepare() (string, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
-	for name, data := range map[string][]byte{"llamacpp.mjs": script, "speed.mjs": stopwatch, "quantize.py": quantizer, "package.json": manifest} {
+	for name, data := range map[string][]byte{"llamacpp.mjs": script,
+		"speed.mjs": stopwatch, "quantize.py": quantizer, "package.json": manifest} {
 		if have, err := os.ReadFile(filepath.Join(dir, name)); err == nil && bytes.Equal(have, data) {
 			continue
 		}
@@ -176,7 +177,8 @@ func (j *Runner) Quantize(t testing.TB, source, target string, ftype int) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, python, filepath.Join(j.dir, "quantize.py"), filepath.Dir(libraries[0]), source, target, strconv.Itoa(ftype))
+	cmd := exec.CommandContext(ctx, python, filepath.Join(j.dir, "quantize.py"),
+		filepath.Dir(libraries[0]), source, target, strconv.Itoa(ftype))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("llama.cpp's quantizer: %v: %s", err, out)
 	}

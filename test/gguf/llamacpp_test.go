@@ -96,7 +96,8 @@ func folder(t *testing.T, config llama, tokenizerJSON []byte, dtype string) stri
 		if err := weights.FromF32(data, dtype, values); err != nil {
 			t.Fatal(err)
 		}
-		tensors = append(tensors, weightstest.Tensor{TensorInfo: weights.TensorInfo{Name: spec.Name, DType: dtype, Shape: spec.Shape}, Data: data})
+		tensors = append(tensors,
+			weightstest.Tensor{TensorInfo: weights.TensorInfo{Name: spec.Name, DType: dtype, Shape: spec.Shape}, Data: data})
 	}
 	if err := weightstest.WriteFile(filepath.Join(dir, weights.SingleName), tensors, nil); err != nil {
 		t.Fatal(err)
@@ -321,8 +322,9 @@ func TestSameLogits(t *testing.T) {
 		{"untied", base.with("tie_word_embeddings", false), weights.F32, "F32", 1e-8},
 		{"multi-head", base.with("num_key_value_heads", 6), weights.F32, "F32", 1e-8},
 		{"linear rope", base.with("rope_scaling", map[string]any{"rope_type": "linear", "factor": 2.0}), weights.F32, "F32", 1e-8},
-		{"llama3 rope", base.with("rope_theta", 500000.0).with("rope_scaling", map[string]any{"rope_type": "llama3", "factor": 8.0, "low_freq_factor": 1.0,
-			"high_freq_factor": 4.0, "original_max_position_embeddings": 64}), weights.F32, "F32", 1e-8},
+		{"llama3 rope", base.with("rope_theta", 500000.0).with("rope_scaling",
+			map[string]any{"rope_type": "llama3", "factor": 8.0, "low_freq_factor": 1.0,
+				"high_freq_factor": 4.0, "original_max_position_embeddings": 64}), weights.F32, "F32", 1e-8},
 	} {
 		t.Run(c.label, func(t *testing.T) {
 			dir := folder(t, c.config, raw, c.dtype)

@@ -101,7 +101,8 @@ func TestARejectedFileFailsTheExport(t *testing.T) {
 		in.Stage, in.OutputDir = "export", t.TempDir()
 		_, log, err := stagetest.Run(context.Background(), t, stage.Run, in)
 		var fault *contract.Error
-		if want != "" && (!errors.As(err, &fault) || fault.Code != "EXPORT_DIFFERS" && fault.Code != "BAD_JUDGE" || !strings.Contains(fault.Message, want)) {
+		if want != "" && (!errors.As(err, &fault) ||
+			fault.Code != "EXPORT_DIFFERS" && fault.Code != "BAD_JUDGE" || !strings.Contains(fault.Message, want)) {
 			t.Errorf("%s: %v", command, err)
 		}
 		if want == "" {

@@ -139,7 +139,8 @@ func record(t *testing.T, shape model.Config) {
 		err = os.WriteFile(filepath.Join(s.ModelDir, "config.json"), config, 0o644)
 	}
 	if err == nil {
-		err = weights.WriteFloats(filepath.Join(s.ModelDir, weights.SingleName), infos, func(name string) ([]float32, error) { return values[name], nil })
+		err = weights.WriteFloats(filepath.Join(s.ModelDir, weights.SingleName),
+			infos, func(name string) ([]float32, error) { return values[name], nil })
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -211,7 +212,8 @@ func planned(t *testing.T) map[string]int64 {
 		training := contract.Config{}.WithDefaults().Training
 		training.Method, training.Rank, training.TargetModules, training.BasePrecision = "lora", 16, []string{"all-linear"}, c.precision
 		training.BatchSize, training.GradientAccum = c.batch, 1
-		chosen, err := plan.ChooseSettings(training, shape, plan.Machine{Torch: plan.TorchOn("cuda", true, training)}, plan.Data{Length: c.length})
+		chosen, err := plan.ChooseSettings(training, shape,
+			plan.Machine{Torch: plan.TorchOn("cuda", true, training)}, plan.Data{Length: c.length})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -28,7 +28,8 @@ func TestAnsibleIsTidyAndItsServicesAreHardened(t *testing.T) {
 		t.Errorf("ansible-lint: %v\n%s", err, out)
 	}
 	for _, unit := range []string{"tunemesh-controlplane", "tunemesh-nodeagent"} {
-		out, err := exec.Command("systemd-analyze", "security", "--offline=true", "--threshold=39", "--no-pager", "../../deploy/systemd/"+unit+".service").CombinedOutput()
+		out, err := exec.Command("systemd-analyze", "security", "--offline=true",
+			"--threshold=39", "--no-pager", "../../deploy/systemd/"+unit+".service").CombinedOutput()
 		if err != nil {
 			t.Errorf("%s is exposed too much: %v\n%s", unit, err, out)
 		}
@@ -81,7 +82,8 @@ func TestAnsibleOnMachinesWithSystemd(t *testing.T) {
 	defer func() { l.t = t }()
 	step("site.yml sets up a cluster", func(t *testing.T) {
 		report(t, ansible, "monitoring: Grafana", notRun, "its packages cannot be had on test machines")
-		report(t, ansible, "site.yml: servers, agents, Redis, MinIO, Prometheus, Alertmanager", ran, fmt.Sprintf("Debian 12 with systemd, machines: %d", count))
+		report(t, ansible, "site.yml: servers, agents, Redis, MinIO, Prometheus, Alertmanager",
+			ran, fmt.Sprintf("Debian 12 with systemd, machines: %d", count))
 		l.play(program, "site.yml")
 		l.logIn()
 		l.isolates(program)
@@ -102,7 +104,8 @@ func TestAnsibleOnMachinesWithSystemd(t *testing.T) {
 	step("upgrade.yml loses nothing", func(t *testing.T) {
 		report(t, ansible, "upgrade.yml with a job running", ran, "one host at a time, drained")
 		next := filepath.Join(l.folder, "tunemesh")
-		if out, err := exec.Command("go", "build", "-ldflags=-s -w -X main.version=next", "-o", next, "../../cmd/tunemesh").CombinedOutput(); err != nil {
+		if out, err := exec.Command("go", "build", "-ldflags=-s -w -X main.version=next",
+			"-o", next, "../../cmd/tunemesh").CombinedOutput(); err != nil {
 			t.Fatalf("build the next version: %v\n%s", err, out)
 		}
 		job := l.submit(program, 150)
@@ -140,7 +143,9 @@ var recap = regexp.MustCompile(`(?m)^(\S+) +: ok=\d+ +changed=(\d+)`)
 func (l *ansibleLab) play(program, book string, args ...string) map[string]int {
 	l.t.Helper()
 	started := time.Now()
-	cmd := exec.Command("ansible-playbook", append([]string{"-i", filepath.Join(l.folder, "inventory.ini"), "-e", "tunemesh_program=" + program, "../../ansible/" + book}, args...)...)
+	cmd := exec.Command("ansible-playbook",
+		append([]string{"-i", filepath.Join(l.folder, "inventory.ini"), "-e", "tunemesh_program=" + program, "../../ansible/" + book},
+			args...)...)
 	cmd.Env = append(os.Environ(), "ANSIBLE_NOCOLOR=1", "ANSIBLE_PIPELINING=1", "ANSIBLE_LOCAL_TEMP="+l.folder,
 		"ANSIBLE_SSH_ARGS="+strings.Join(l.sshOptions(), " ")+" -o ControlMaster=auto -o ControlPersist=20s")
 	out, err := cmd.CombinedOutput()

@@ -66,7 +66,8 @@ func everythingInContainers(t *testing.T) {
 	for _, s := range services {
 		healthy(t, s)
 	}
-	if out := command(t, "", "curl", "-s", "-o", "/dev/null", "-w", "%{http_code}", "--user", "minioadmin:minioadmin", "--aws-sigv4", "aws:amz:us-east-1:s3", "http://localhost:9000/"); out != "403" {
+	if out := command(t, "", "curl", "-s", "-o", "/dev/null", "-w", "%{http_code}",
+		"--user", "minioadmin:minioadmin", "--aws-sigv4", "aws:amz:us-east-1:s3", "http://localhost:9000/"); out != "403" {
 		t.Errorf("MinIO responds to its default password with %s", out)
 	}
 	if out := command(t, "", "podman", "exec", "tunemesh_redis_1", "redis-cli", "keys", "*"); !strings.Contains(out, "NOAUTH") {

@@ -113,7 +113,8 @@ func scaleByLoad(t *testing.T, c *kubetest.Real, mesh *client.Client, service, j
 
 	// By default it waits five minutes before it removes any.
 	soon := map[string]any{"spec": map[string]any{"behavior": map[string]any{"scaleDown": map[string]any{"stabilizationWindowSeconds": 0}}}}
-	if _, err := c.Do(http.MethodPatch, "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers/tunemesh-api", soon, nil); err != nil {
+	if _, err := c.Do(http.MethodPatch,
+		"/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers/tunemesh-api", soon, nil); err != nil {
 		t.Fatal(err)
 	}
 	began = time.Now()
@@ -127,7 +128,8 @@ func scaleByLoad(t *testing.T, c *kubetest.Real, mesh *client.Client, service, j
 // that the Service spreads them over the read replicas.
 func load(t *testing.T, config client.Config, job string, pause time.Duration) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
-	config.HTTP = &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}} // the test's own servers
+	config.HTTP = &http.Client{Transport: &http.Transport{DisableKeepAlives: true,
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}} // the test's own servers
 	mesh := client.New(config)
 	var readers sync.WaitGroup
 	for range 4 {

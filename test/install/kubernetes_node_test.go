@@ -84,7 +84,8 @@ func TestKubernetesRunsJobs(t *testing.T) {
 		}
 		tokens[role] = strings.TrimSpace(string(out))
 	}
-	must("kubectl", "create", "secret", "generic", "tunemesh", "--from-file=cluster-secret="+secret, "--from-literal=node-token="+tokens["node"], "--from-literal=s3-access-key="+storeKey, "--from-literal=s3-secret-key="+storeKey)
+	must("kubectl", "create", "secret", "generic", "tunemesh", "--from-file=cluster-secret="+secret,
+		"--from-literal=node-token="+tokens["node"], "--from-literal=s3-access-key="+storeKey, "--from-literal=s3-secret-key="+storeKey)
 	for i := range 4 { // a bare cluster has nothing that creates volumes
 		folder := filepath.Join(dir, fmt.Sprint("volume", i))
 		if err := os.Mkdir(folder, 0o700); err != nil {
@@ -99,7 +100,8 @@ func TestKubernetesRunsJobs(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	set := []string{"image.repository=localhost/tunemesh", "image.tag=test", "image.pullPolicy=Never", "s3.endpoint=" + store, "launcher.enabled=true", "launcher.storage=1Gi", "agents.cpu.replicas=0",
+	set := []string{"image.repository=localhost/tunemesh", "image.tag=test", "image.pullPolicy=Never",
+		"s3.endpoint=" + store, "launcher.enabled=true", "launcher.storage=1Gi", "agents.cpu.replicas=0",
 		fmt.Sprint("api.maxReplicas=", mostReplicas)}
 	for part, cpu := range map[string]string{"servers": "20m", "api": "100m", "launcher": "20m", "launcher.stage": "20m"} {
 		set = append(set, fmt.Sprintf("%[1]s.resources.requests.cpu=%[2]s,%[1]s.resources.requests.memory=50Mi", part, cpu))
@@ -128,7 +130,8 @@ func TestKubernetesRunsJobs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	job, err := mesh.SubmitJob(ctx, api.JobSpec{DatasetID: ds.ID, Config: json.RawMessage(`{"task":"classification","training":{"max_steps":60,"checkpoint_steps":5,"logging_steps":1},"evaluation":{"max_samples":40}}`)})
+	job, err := mesh.SubmitJob(ctx,
+		api.JobSpec{DatasetID: ds.ID, Config: json.RawMessage(`{"task":"classification","training":{"max_steps":60,"checkpoint_steps":5,"logging_steps":1},"evaluation":{"max_samples":40}}`)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -137,7 +140,8 @@ func TestKubernetesRunsJobs(t *testing.T) {
 		return err == nil && strings.Contains(out, "Running")
 	})
 	must("kubectl", "delete", "pod", "tunemesh-servers-0", "--grace-period=0", "--force")
-	must("kubectl", "delete", "--wait=false", strings.Fields(must("kubectl", "get", "pods", "-l", "app.kubernetes.io/component=api", "-o", "name"))[0])
+	must("kubectl", "delete", "--wait=false",
+		strings.Fields(must("kubectl", "get", "pods", "-l", "app.kubernetes.io/component=api", "-o", "name"))[0])
 	must("kubectl", "delete", "--wait=false", "pod/tunemesh-launcher-0") // its successor takes the stages over
 	for {
 		d, err := mesh.Job(ctx, job.ID)

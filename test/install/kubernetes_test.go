@@ -52,11 +52,13 @@ func TestKubernetesChart(t *testing.T) {
 		}
 		return got.Spec.Replicas
 	}
-	everything := []string{"--set", "s3.endpoint=minio:9000", "--set", "ingress.enabled=true,ingress.host=tunemesh.example.org,ingress.tlsSecret=tls",
+	everything := []string{"--set", "s3.endpoint=minio:9000", "--set",
+		"ingress.enabled=true,ingress.host=tunemesh.example.org,ingress.tlsSecret=tls",
 		"--set", "agents.gpu.replicas=2,launcher.enabled=true", "--set", "agents.all.kind=DaemonSet,agents.all.resources.requests.cpu=1,agents.all.resources.limits.cpu=2"}
 
 	manifest := filepath.Join(t.TempDir(), "chart.yaml")
-	if err := os.WriteFile(manifest, []byte(must("helm", append([]string{"template", "tunemesh", chart}, everything...)...)), 0o600); err != nil {
+	if err := os.WriteFile(manifest,
+		[]byte(must("helm", append([]string{"template", "tunemesh", chart}, everything...)...)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	must("kubectl", "apply", "--dry-run=server", "--validate=strict", "-f", manifest)
@@ -77,7 +79,8 @@ func TestKubernetesChart(t *testing.T) {
 	must("helm", "uninstall", "tunemesh", "--wait=legacy")
 	c.Await("nothing is left", func() bool {
 		var left struct{ Items []json.RawMessage }
-		out := must("kubectl", "get", "all,ingress,networkpolicy,poddisruptionbudget,hpa,podtemplate,role,rolebinding,clusterrole,clusterrolebinding,serviceaccount", "-l", "app.kubernetes.io/instance=tunemesh", "-o", "json")
+		out := must("kubectl", "get", "all,ingress,networkpolicy,poddisruptionbudget,hpa,podtemplate,role,rolebinding,clusterrole,clusterrolebinding,serviceaccount",
+			"-l", "app.kubernetes.io/instance=tunemesh", "-o", "json")
 		return json.Unmarshal([]byte(out), &left) == nil && len(left.Items) == 0
 	})
 }
@@ -86,7 +89,8 @@ func TestKubernetesChart(t *testing.T) {
 func launch(t *testing.T, c *kubetest.Cluster) {
 	t.Helper()
 	var account struct{ Status struct{ Token string } }
-	if _, err := c.Do(http.MethodPost, "/api/v1/namespaces/default/serviceaccounts/tunemesh-launcher/token", map[string]any{"spec": map[string]any{}}, &account); err != nil {
+	if _, err := c.Do(http.MethodPost, "/api/v1/namespaces/default/serviceaccounts/tunemesh-launcher/token",
+		map[string]any{"spec": map[string]any{}}, &account); err != nil {
 		t.Fatal(err)
 	}
 	config, err := os.ReadFile(c.Kubeconfig)
@@ -104,7 +108,8 @@ func launch(t *testing.T, c *kubetest.Cluster) {
 	if _, err := k.Capability(t.Context()); err != nil {
 		t.Error(err)
 	}
-	if err := k.Submit(t.Context(), remote.Task{Name: "stage-1", Ticket: "ticket", Job: "job_1", Stage: "training", Attempt: 1, Fence: 1, CPUCores: 2, MemoryBytes: 1 << 30}); err != nil {
+	if err := k.Submit(t.Context(), remote.Task{Name: "stage-1", Ticket: "ticket", Job: "job_1",
+		Stage: "training", Attempt: 1, Fence: 1, CPUCores: 2, MemoryBytes: 1 << 30}); err != nil {
 		t.Fatal(err)
 	}
 	if s, err := k.Await(t.Context(), "stage-1", remote.State{}); err != nil || s.Phase != remote.Pending || s.Reason == "" {

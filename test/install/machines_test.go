@@ -142,7 +142,8 @@ func (m *machines) do(script string, args ...any) {
 
 // sshOptions let the machines be reached without a word about their keys, which all are the same.
 func (m *machines) sshOptions() []string {
-	return []string{"-i", abs(m.t, system+".key"), "-o", "StrictHostKeyChecking=no", "-o", "UserKnownHostsFile=/dev/null", "-o", "LogLevel=ERROR", "-o", "ConnectTimeout=5"}
+	return []string{"-i", abs(m.t, system+".key"), "-o", "StrictHostKeyChecking=no", "-o",
+		"UserKnownHostsFile=/dev/null", "-o", "LogLevel=ERROR", "-o", "ConnectTimeout=5"}
 }
 
 // run runs a shell script as root on a machine.

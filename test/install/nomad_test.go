@@ -80,7 +80,8 @@ func startNomadHost(t *testing.T) *nomadHost {
 		t.Skipf("cannot create a network namespace: %v\n%s", err, out)
 	}
 	t.Cleanup(func() { _ = exec.Command("ip", "netns", "delete", h.namespace).Run() })
-	for _, args := range []string{"link set lo up", "link add vnomad0 type veth peer name vnomad1", "addr add " + nomadAddress + "/24 dev vnomad0", "link set vnomad0 up", "link set vnomad1 up"} {
+	for _, args := range []string{"link set lo up", "link add vnomad0 type veth peer name vnomad1",
+		"addr add " + nomadAddress + "/24 dev vnomad0", "link set vnomad0 up", "link set vnomad1 up"} {
 		h.must("ip", strings.Fields(args)...)
 	}
 	path := filepath.Join(h.dir, "agent.hcl")
@@ -180,10 +181,12 @@ func TestNomad(t *testing.T) {
 	tunemesh := binary(t)
 	h := startNomadHost(t)
 	report(t, "Nomad", "all job files are valid, for containers and for programs on the clients", ran, h.version()+", job validate")
-	servers := []string{`hosts=["` + nomadAddress + `"]`, "s3_endpoint=" + nomadAddress + ":9000", "redis_host=" + nomadAddress + ":6379", "binary=" + tunemesh, "data=" + filepath.Join(h.dir, "server")}
+	servers := []string{`hosts=["` + nomadAddress + `"]`, "s3_endpoint=" + nomadAddress + ":9000",
+		"redis_host=" + nomadAddress + ":6379", "binary=" + tunemesh, "data=" + filepath.Join(h.dir, "server")}
 	for file, settings := range map[string][]string{
 		"redis.nomad.hcl": nil, "minio.nomad.hcl": nil, "ollama.nomad.hcl": nil, "tunemesh-stage.nomad.hcl": {"driver=docker", "image=tunemesh"},
-		"tunemesh-agent.nomad.hcl": {"server=https://" + nomadAddress + ":7700"}, "tunemesh-gateway.nomad.hcl": {"server=https://" + nomadAddress + ":7700"},
+		"tunemesh-agent.nomad.hcl":   {"server=https://" + nomadAddress + ":7700"},
+		"tunemesh-gateway.nomad.hcl": {"server=https://" + nomadAddress + ":7700"},
 		"tunemesh-servers.nomad.hcl": {`hosts=["10.0.0.5","10.0.0.6","10.0.0.7"]`, "s3_endpoint=10.0.0.5:9000"},
 	} {
 		args := []string{"job", "validate"}
@@ -193,7 +196,8 @@ func TestNomad(t *testing.T) {
 		h.must(h.nomad, append(args, nomadJobs+file)...)
 	}
 
-	report(t, "Nomad", "a cluster from the job files; a job completes, each stage an allocation", ran, h.version()+", MinIO, Redis; driver raw_exec")
+	report(t, "Nomad", "a cluster from the job files; a job completes, each stage an allocation",
+		ran, h.version()+", MinIO, Redis; driver raw_exec")
 	folder := func(name string) string {
 		dir := filepath.Join(h.dir, name)
 		if err := os.MkdirAll(dir, 0o777); err != nil {
@@ -209,7 +213,8 @@ func TestNomad(t *testing.T) {
 	h.healthy("redis")
 
 	secret := strings.TrimSpace(h.must(tunemesh, "token", "new-cluster"))
-	h.must(h.nomad, "var", "put", "nomad/jobs/tunemesh-servers", "cluster_secret="+secret, "s3_access_key=tunemesh", "s3_secret_key=only-for-this-test", "redis_password=only-for-this-test")
+	h.must(h.nomad, "var", "put", "nomad/jobs/tunemesh-servers", "cluster_secret="+secret,
+		"s3_access_key=tunemesh", "s3_secret_key=only-for-this-test", "redis_password=only-for-this-test")
 	h.start("tunemesh-servers.nomad.hcl", servers...)
 	h.healthy("tunemesh-servers")
 
@@ -223,7 +228,8 @@ func TestNomad(t *testing.T) {
 	}
 	h.must(h.nomad, "var", "put", "nomad/jobs/tunemesh-gateway", "token="+token("node.token"))
 	h.start("tunemesh-stage.nomad.hcl", "driver=raw_exec", "binary="+tunemesh)
-	h.start("tunemesh-gateway.nomad.hcl", "server="+server, "binary="+tunemesh, "data="+filepath.Join(h.dir, "gateway"), "nomad_addr=http://"+nomadAddress+":4646")
+	h.start("tunemesh-gateway.nomad.hcl", "server="+server, "binary="+tunemesh,
+		"data="+filepath.Join(h.dir, "gateway"), "nomad_addr=http://"+nomadAddress+":4646")
 	h.must("sh", "-c", fmt.Sprintf("%s login %s < %s", tunemesh, server, filepath.Join(h.dir, "server", "admin.token")))
 	h.until("the cluster is a node", 2*time.Minute, func() bool {
 		out, err := h.run(tunemesh, "node", "list")

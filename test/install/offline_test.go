@@ -32,7 +32,8 @@ done
 
 func TestWithoutANetwork(t *testing.T) {
 	program := binary(t)
-	report(t, "Without a network", "set up a mesh with a file, import a model from a folder, train", ran, "in a network namespace with loopback only")
+	report(t, "Without a network", "set up a mesh with a file, import a model from a folder, train",
+		ran, "in a network namespace with loopback only")
 	data, err := filepath.Abs("../../examples/support-tickets.csv")
 	if err != nil {
 		t.Fatal(err)

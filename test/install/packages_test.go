@@ -67,7 +67,8 @@ func filesForMacs(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	if err := formula.Execute(f, map[string]string{"URL": "https://example.org", "Archive": "a.tar.gz", "Version": "1.2.3", "Sum": strings.Repeat("0", 64)}); err != nil {
+	if err := formula.Execute(f,
+		map[string]string{"URL": "https://example.org", "Archive": "a.tar.gz", "Version": "1.2.3", "Sum": strings.Repeat("0", 64)}); err != nil {
 		t.Fatal(err)
 	}
 	command(t, "", "ruby", "-c", path)

@@ -104,14 +104,16 @@ func (m *mesh) node() nodeState {
 // upgrade runs `tunemesh upgrade` on the node.
 func (m *mesh) upgrade(p *published, options ...string) (string, error) {
 	restart := fmt.Sprintf("kill $(cat %s/agent.pid) || true", m.dir)
-	cmd := exec.Command(m.program, append([]string{"upgrade", "--release-key", p.key, "--data-dir", m.dir + "/agent", "--restart", restart}, options...)...)
+	cmd := exec.Command(m.program,
+		append([]string{"upgrade", "--release-key", p.key, "--data-dir", m.dir + "/agent", "--restart", restart}, options...)...)
 	cmd.Env = append(os.Environ(), "TUNEMESH_RELEASES="+p.url)
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
 
 func upgradesANode(t *testing.T, p *published) {
-	report(t, releases, "upgrade: drain, replace, restart, undrain; undo if it fails", ran, "a node with a running job; the agent is restarted by a script")
+	report(t, releases, "upgrade: drain, replace, restart, undrain; undo if it fails",
+		ran, "a node with a running job; the agent is restarted by a script")
 	m := startMesh(t)
 	before := m.node()
 

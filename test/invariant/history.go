@@ -249,7 +249,8 @@ func (h *History) Check(limit time.Duration) []string {
 		switch porcupine.CheckOperationsTimeout(model(), part, limit) {
 		case porcupine.Ok:
 		case porcupine.Unknown:
-			faults = append(faults, fmt.Sprintf("linearizability of %s could not be decided within %s (%d operations)", part[0].Input.(Input).Key, limit, len(part)))
+			faults = append(faults,
+				fmt.Sprintf("linearizability of %s could not be decided within %s (%d operations)", part[0].Input.(Input).Key, limit, len(part)))
 		default:
 			faults = append(faults, fmt.Sprintf("%s is not linearizable:\n%s", part[0].Input.(Input).Key, describe(part)))
 		}

@@ -22,12 +22,16 @@ func TestTheChecksOfStatesFindPlantedViolations(t *testing.T) {
 		attempts []api.Attempt
 		good     bool
 	}{
-		{"one success after a loss", detail(api.JobSucceeded, api.StageSucceeded, 9), []api.Attempt{try(5, api.AttemptLost), try(9, api.AttemptSucceeded)}, true},
-		{"two accepted", detail(api.JobSucceeded, api.StageSucceeded, 9), []api.Attempt{try(5, api.AttemptSucceeded), try(9, api.AttemptSucceeded)}, false},
-		{"an older fence accepted", detail(api.JobSucceeded, api.StageSucceeded, 5), []api.Attempt{try(5, api.AttemptSucceeded), try(9, api.AttemptLost)}, false},
+		{"one success after a loss", detail(api.JobSucceeded, api.StageSucceeded, 9),
+			[]api.Attempt{try(5, api.AttemptLost), try(9, api.AttemptSucceeded)}, true},
+		{"two accepted", detail(api.JobSucceeded, api.StageSucceeded, 9),
+			[]api.Attempt{try(5, api.AttemptSucceeded), try(9, api.AttemptSucceeded)}, false},
+		{"an older fence accepted", detail(api.JobSucceeded, api.StageSucceeded, 5),
+			[]api.Attempt{try(5, api.AttemptSucceeded), try(9, api.AttemptLost)}, false},
 		{"a success that nobody made", detail(api.JobSucceeded, api.StageSucceeded, 9), []api.Attempt{try(9, api.AttemptFailed)}, false},
 		{"accepted, and failed all the same", detail(api.JobFailed, api.StageFailed, 9), []api.Attempt{try(9, api.AttemptSucceeded)}, false},
-		{"an attempt runs after the job's end", detail(api.JobCancelled, api.StageCancelled, 9), []api.Attempt{try(9, api.AttemptRunning)}, false},
+		{"an attempt runs after the job's end", detail(api.JobCancelled, api.StageCancelled, 9),
+			[]api.Attempt{try(9, api.AttemptRunning)}, false},
 	} {
 		if faults := AttemptFaults(tt.job, tt.attempts); (len(faults) == 0) != tt.good {
 			t.Errorf("%s: %q", tt.name, faults)

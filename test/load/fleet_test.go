@@ -99,9 +99,11 @@ func (f *fleet) join(ctx context.Context, token string, i int) (*node, error) {
 		return nil, err
 	}
 	n.c = f.server.client(reply.Credential, f.transport)
-	registered, err := n.c.Register(ctx, n.id, api.Registration{Name: name, PublicKey: public, Digest: n.digest, Version: "load", Protocol: api.ProtocolVersion,
-		Capability: api.Capability{OS: "linux", Arch: "amd64", CPU: api.CPU{Model: "simulated", Cores: f.cores}, MemoryBytes: 64 << 30, DiskBytes: 1 << 40,
-			Engines: []api.Engine{{Name: "native", Available: true, Devices: []string{"cpu"}}}, Launchers: []string{"local"}}})
+	registered, err := n.c.Register(ctx, n.id,
+		api.Registration{Name: name, PublicKey: public, Digest: n.digest, Version: "load", Protocol: api.ProtocolVersion,
+			Capability: api.Capability{OS: "linux", Arch: "amd64",
+				CPU: api.CPU{Model: "simulated", Cores: f.cores}, MemoryBytes: 64 << 30, DiskBytes: 1 << 40,
+				Engines: []api.Engine{{Name: "native", Available: true, Devices: []string{"cpu"}}}, Launchers: []string{"local"}}})
 	n.interval = registered.HeartbeatInterval
 	return n, err
 }

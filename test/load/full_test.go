@@ -28,10 +28,12 @@ type profile struct {
 }
 
 func chosen(t *testing.T) profile {
-	p := profile{agents: 500, viewers: 1000, submitters: 64, rate: 50, traffic: 15 * time.Second, saturation: 5 * time.Second, idle: 5 * time.Second, restart: 5_000}
+	p := profile{agents: 500, viewers: 1000, submitters: 64, rate: 50,
+		traffic: 15 * time.Second, saturation: 5 * time.Second, idle: 5 * time.Second, restart: 5_000}
 	switch minutes, err := strconv.ParseFloat(os.Getenv("TUNEMESH_LOAD"), 64); {
 	case err == nil && minutes > 0:
-		p.rate, p.traffic, p.saturation, p.idle, p.restart = 200, time.Duration(minutes*float64(time.Minute)), 20*time.Second, 30*time.Second, 100_000
+		p.rate, p.traffic, p.saturation, p.idle, p.restart = 200,
+			time.Duration(minutes*float64(time.Minute)), 20*time.Second, 30*time.Second, 100_000
 	case os.Getenv("TUNEMESH_SLOW") == "":
 		t.Skip("takes minutes: run make suite NAME=load")
 	}
@@ -182,7 +184,8 @@ func (r *run) write(ctx context.Context, n *node, a api.Assignment) {
 	defer tick.Stop()
 	for i := 1; i <= r.lines && ctx.Err() == nil; i++ {
 		<-tick.C
-		batch := api.EventBatch{FirstSeq: uint64(i), Events: []api.Event{{Level: api.LevelInfo, Timestamp: time.Now(), Message: "line " + strconv.Itoa(i)}}}
+		batch := api.EventBatch{FirstSeq: uint64(i),
+			Events: []api.Event{{Level: api.LevelInfo, Timestamp: time.Now(), Message: "line " + strconv.Itoa(i)}}}
 		for ctx.Err() == nil {
 			if _, err := n.c.AppendEvents(ctx, a.Fence, batch); err == nil {
 				break
@@ -275,7 +278,8 @@ func (r *run) saturate() []string {
 		took.add(time.Since(began))
 		return err
 	})
-	r.t.Logf("saturation, %d clients: %.0f jobs a second acknowledged, %v", r.profile.submitters, float64(len(jobs))/time.Since(began).Seconds(), &took)
+	r.t.Logf("saturation, %d clients: %.0f jobs a second acknowledged, %v",
+		r.profile.submitters, float64(len(jobs))/time.Since(began).Seconds(), &took)
 	return jobs
 }
 

@@ -31,7 +31,8 @@ func upload(b testing.TB, c *client.Client) api.Dataset {
 func stages(n int) *api.Pipeline {
 	p := &api.Pipeline{}
 	for i := range n {
-		p.Stages = append(p.Stages, api.StageSpec{Name: fmt.Sprintf("s%d", i), Command: []string{"true"}, Requires: api.Requirements{CPUCores: 1}})
+		p.Stages = append(p.Stages,
+			api.StageSpec{Name: fmt.Sprintf("s%d", i), Command: []string{"true"}, Requires: api.Requirements{CPUCores: 1}})
 	}
 	return p
 }

@@ -219,7 +219,8 @@ func (s *server) client(token string, transport http.RoundTripper) *client.Clien
 
 // transport keeps as many connections as there are callers.
 func transport() *http.Transport {
-	return &http.Transport{MaxIdleConns: 0, MaxIdleConnsPerHost: 50_000, IdleConnTimeout: time.Minute, DialContext: (&net.Dialer{Timeout: 30 * time.Second}).DialContext}
+	return &http.Transport{MaxIdleConns: 0, MaxIdleConnsPerHost: 50_000,
+		IdleConnTimeout: time.Minute, DialContext: (&net.Dialer{Timeout: 30 * time.Second}).DialContext}
 }
 
 // usage is the CPU time and memory of a process.

@@ -157,7 +157,8 @@ func TestRealDataSetsGetABelievableVerdict(t *testing.T) {
 		outcomes []contract.Outcome
 	}{
 		{"reuters.tab", shortNews(reuters.read(t)), "classification", []string{"training.epochs=1"}, []contract.Outcome{contract.OutcomeBetter}},
-		{"trivia.csv", questions(t, trivia.read(t)), "qa", []string{"training.epochs=1", "training.max_steps=12"}, []contract.Outcome{contract.OutcomeTooFew, contract.OutcomeNotBetter, contract.OutcomeWorse}},
+		{"trivia.csv", questions(t, trivia.read(t)), "qa", []string{"training.epochs=1", "training.max_steps=12"},
+			[]contract.Outcome{contract.OutcomeTooFew, contract.OutcomeNotBetter, contract.OutcomeWorse}},
 		{"dates.jsonl", firstLines(dates.read(t), 280), "chat", []string{"training.epochs=1"}, []contract.Outcome{contract.OutcomeBetter}},
 	} {
 		t.Run(c.file, func(t *testing.T) {
@@ -197,7 +198,8 @@ func TestRealDataSetsGetABelievableVerdict(t *testing.T) {
 			tuned, most := right(r.Tuned.Confusion)
 			base, _ := right(r.Base.Confusion)
 			if main.Tuned != tuned || main.Base != base || main.Baseline.Value != most {
-				t.Errorf("the accuracies are %v, %v and %v, but by the confusion matrices %v, %v and %v", main.Tuned, main.Base, main.Baseline.Value, tuned, base, most)
+				t.Errorf("the accuracies are %v, %v and %v, but by the confusion matrices %v, %v and %v",
+					main.Tuned, main.Base, main.Baseline.Value, tuned, base, most)
 			}
 		})
 	}

@@ -161,7 +161,8 @@ func compareTop(t *testing.T, j *llamacpp.Runner, m *model.Model, path string, s
 			}
 		}
 	}
-	t.Logf("%d positions: KL mean %.3g, worst %.3g; max |delta log p| %.3g; other top %d", positions, sumKL/float64(positions), worstKL, worst, differ)
+	t.Logf("%d positions: KL mean %.3g, worst %.3g; max |delta log p| %.3g; other top %d",
+		positions, sumKL/float64(positions), worstKL, worst, differ)
 	if !(worstKL <= maxKL) {
 		t.Errorf("worst KL %.3g, want below %.3g", worstKL, maxKL)
 	}

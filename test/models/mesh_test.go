@@ -29,7 +29,8 @@ func startMesh(t *testing.T) mesh {
 		t.Fatal(err)
 	}
 	dir, address := t.TempDir(), freeAddress(t)
-	m := mesh{filepath.Join(root, "bin", "tunemesh"), append(os.Environ(), "XDG_CONFIG_HOME="+filepath.Join(dir, "config"), "TUNEMESH_SERVER=", "TUNEMESH_TOKEN=")}
+	m := mesh{filepath.Join(root, "bin", "tunemesh"),
+		append(os.Environ(), "XDG_CONFIG_HOME="+filepath.Join(dir, "config"), "TUNEMESH_SERVER=", "TUNEMESH_TOKEN=")}
 	if _, err := os.Stat(m.binary); err != nil {
 		t.Fatalf("no program to test: run make build first (%v)", err)
 	}
@@ -53,7 +54,8 @@ func startMesh(t *testing.T) mesh {
 			t.Logf("the mesh said:\n%s", said.String())
 		}
 	})
-	for deadline := time.Now().Add(2 * time.Minute); !strings.Contains(said.String(), "Ctrl-C stops the mesh"); time.Sleep(100 * time.Millisecond) {
+	for deadline := time.Now().Add(2 * time.Minute); !strings.Contains(said.String(),
+		"Ctrl-C stops the mesh"); time.Sleep(100 * time.Millisecond) {
 		select {
 		case err := <-ended:
 			ended <- err

@@ -215,7 +215,8 @@ func hardTexts(t *testing.T) []string {
 		t.Fatal(err)
 	}
 	texts := []string{
-		"<|im_start|>user\nIs 2025-02-07 <b>a Friday</b>?<|im_end|>\n<|im_start|>assistant\n", "<|endoftext|><repo_name>a/b<file_sep>x.py\n\tdef f(x):\r\n\n\n    return x**2  # 1234567 ",
+		"<|im_start|>user\nIs 2025-02-07 <b>a Friday</b>?<|im_end|>\n<|im_start|>assistant\n",
+		"<|endoftext|><repo_name>a/b<file_sep>x.py\n\tdef f(x):\r\n\n\n    return x**2  # 1234567 ",
 		"ＡＢＣ １２３ ²³ ①② Ⅷ ½ ٣٤ 今日は、世界！ 👩‍👩‍👧‍👦🏳️‍🌈 é é ﬀ ß İı", "'tis I'LL don't  'S  ’s   \t \u00a0\u2003 x\u200by",
 	}
 	for _, v := range vectors {
@@ -301,7 +302,8 @@ func compare(t *testing.T, j *llamacpp.Runner, m *model.Model, path string, sequ
 			}
 		}
 	}
-	t.Logf("%d positions: KL mean %.3g, worst %.3g; max |delta log p| %.3g; other top %d", positions, sumKL/float64(positions), worstKL, worst, differ)
+	t.Logf("%d positions: KL mean %.3g, worst %.3g; max |delta log p| %.3g; other top %d",
+		positions, sumKL/float64(positions), worstKL, worst, differ)
 	if worstKL > maxKL || math.IsNaN(worstKL) {
 		t.Errorf("worst KL %.3g, want below %.3g", worstKL, maxKL)
 	}

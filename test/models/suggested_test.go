@@ -25,7 +25,8 @@ func labeled(t *testing.T, data []byte, text, label, each int, labels ...string)
 	}
 	out, seen := [][]string{{"text", "label"}}, map[string]int{}
 	for _, row := range rows[3:] {
-		if len(row) <= max(text, label) || len(row[text]) < 20 || len(row[text]) > 400 || len(labels) > 0 && !strings.Contains(strings.Join(labels, " "), row[label]) || seen[row[label]] == each {
+		if len(row) <= max(text, label) || len(row[text]) < 20 || len(row[text]) > 400 ||
+			len(labels) > 0 && !strings.Contains(strings.Join(labels, " "), row[label]) || seen[row[label]] == each {
 			continue
 		}
 		seen[row[label]]++
@@ -62,7 +63,8 @@ func TestSuggestedSettingsAreAsGoodAsTheDefaults(t *testing.T) {
 		}
 		for i, settings := range [][]string{nil, {"--suggested"}} {
 			name := c.name + []string{" with the defaults", " as suggested"}[i]
-			_, said := m.run(t, append([]string{"job", "submit", "--dataset", path, "--watch", "--name", name, "--set", "export.gguf=q8_0"}, settings...)...)
+			_, said := m.run(t,
+				append([]string{"job", "submit", "--dataset", path, "--watch", "--name", name, "--set", "export.gguf=q8_0"}, settings...)...)
 			shown, _ := m.run(t, "job", "show", "--json", name)
 			written, _ := m.run(t, "artifact", "get", name, "metrics.json", "-o", "-")
 			var job api.JobDetail

@@ -55,9 +55,11 @@ func agentMain(dir, server, credential string) int {
 		panic(err)
 	}
 	a, err := nodeagent.New(nodeagent.Config{
-		Dir: dir, Name: filepath.Base(dir), Executable: exe, RetryBase: 20 * time.Millisecond, RetryMax: 300 * time.Millisecond, StallTimeout: time.Second,
+		Dir: dir, Name: filepath.Base(dir), Executable: exe, RetryBase: 20 * time.Millisecond,
+		RetryMax: 300 * time.Millisecond, StallTimeout: time.Second,
 		Detect: func(context.Context, string) api.Capability {
-			return api.Capability{OS: "linux", Arch: "amd64", CPU: api.CPU{Cores: 4}, MemoryBytes: 8 << 30, DiskBytes: 100 << 30, Launchers: []string{"local"},
+			return api.Capability{OS: "linux", Arch: "amd64", CPU: api.CPU{Cores: 4},
+				MemoryBytes: 8 << 30, DiskBytes: 100 << 30, Launchers: []string{"local"},
 				Engines: []api.Engine{{Name: "native", Available: true, Devices: []string{"cpu"}}}}
 		},
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
@@ -180,7 +182,8 @@ func newMesh(t *testing.T, seed uint64, agents int) *mesh {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.user = client.New(client.Config{Servers: []string{m.server.URL()}, Token: token, HTTP: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}})
+	m.user = client.New(client.Config{Servers: []string{m.server.URL()}, Token: token,
+		HTTP: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}})
 	for i := range agents {
 		m.agents = append(m.agents, m.newAgent(i))
 	}
@@ -291,7 +294,8 @@ func (m *mesh) submitWith(config json.RawMessage, dataset string, seed uint64, l
 		m.t.Fatal(err)
 	}
 	stage := func(name string, seed uint64, large int) api.StageSpec {
-		return api.StageSpec{Name: name, Command: []string{exe, "stage", fmt.Sprint(seed), fmt.Sprint(large)}, Requires: api.Requirements{CPUCores: 1}, MaxAttempts: 5}
+		return api.StageSpec{Name: name, Command: []string{exe, "stage", fmt.Sprint(seed), fmt.Sprint(large)},
+			Requires: api.Requirements{CPUCores: 1}, MaxAttempts: 5}
 	}
 	job, err := m.user.SubmitJob(m.t.Context(), api.JobSpec{DatasetID: dataset, Config: config, Pipeline: &api.Pipeline{
 		Stages: []api.StageSpec{stage("first", seed, large), stage("second", seed+1, 0)},
@@ -316,8 +320,9 @@ func (m *mesh) until(what *string, limit time.Duration, holds func() bool) {
 // raw returns a client for the real store.
 func (m *mesh) raw() *minio.Client {
 	m.t.Helper()
-	c, err := minio.New(m.store.Endpoint, &minio.Options{Creds: credentials.NewStaticV4(m.store.AccessKey, m.store.SecretKey, ""), BucketLookup: minio.BucketLookupPath,
-		Region: artifacts.Region, Transport: &http.Transport{DisableKeepAlives: true}})
+	c, err := minio.New(m.store.Endpoint,
+		&minio.Options{Creds: credentials.NewStaticV4(m.store.AccessKey, m.store.SecretKey, ""), BucketLookup: minio.BucketLookupPath,
+			Region: artifacts.Region, Transport: &http.Transport{DisableKeepAlives: true}})
 	if err != nil {
 		m.t.Fatal(err)
 	}

@@ -29,7 +29,9 @@ func (m *mesh) imported(name string, content map[string][]byte) (api.Model, int)
 	var made api.Model
 	manifest := api.ModelManifest{Architecture: "LlamaForCausalLM", Files: files}
 	if err == nil {
-		err = m.user.ProveModel(m.t.Context(), name, &manifest, func(file string) (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(content[file])), nil })
+		err = m.user.ProveModel(m.t.Context(), name, &manifest, func(file string) (io.ReadCloser, error) {
+			return io.NopCloser(bytes.NewReader(content[file])), nil
+		})
 	}
 	if err == nil {
 		made, err = m.user.CreateModel(m.t.Context(), name, manifest)
@@ -46,7 +48,8 @@ func (m *mesh) imported(name string, content map[string][]byte) (api.Model, int)
 func TestANodeDownloadsAModelOnce(t *testing.T) {
 	m := newMesh(t, 1, 1)
 	agent := m.agents[0]
-	content := map[string][]byte{"config.json": []byte("{}"), "tokenizer.json": []byte("[]"), "model.safetensors": content(1, "weights", 3<<20)}
+	content := map[string][]byte{"config.json": []byte("{}"),
+		"tokenizer.json": []byte("[]"), "model.safetensors": content(1, "weights", 3<<20)}
 	mine, sent := m.imported("mine", content)
 	if sent != len(content) {
 		t.Errorf("%d files were sent", sent)

@@ -74,7 +74,8 @@ type proxy struct {
 
 func newProxy(t *testing.T, real string, seed uint64) *proxy {
 	transport := &http.Transport{DisableKeepAlives: true, DisableCompression: true}
-	p := &proxy{real: real, by: transport, seed: seed, tries: map[string]int{}, gets: map[string]int{}, done: map[fault]int{}, here: map[*http.Request]string{}}
+	p := &proxy{real: real, by: transport, seed: seed, tries: map[string]int{},
+		gets: map[string]int{}, done: map[fault]int{}, here: map[*http.Request]string{}}
 	p.Server = httptest.NewUnstartedServer(p)
 	p.Config.ErrorLog = nil
 	p.Start()

@@ -139,7 +139,8 @@ func greedy(t *testing.T, in contract.Input, prompt string, stop []string) (text
 			}
 		}
 		piece := tok.Decode([]int32{int32(best)}, false)
-		if logits[best]-logits[second] < 0.1 || !utf8.ValidString(piece) || strings.ContainsRune(piece, utf8.RuneError) || slices.Contains(stop, piece) {
+		if logits[best]-logits[second] < 0.1 || !utf8.ValidString(piece) ||
+			strings.ContainsRune(piece, utf8.RuneError) || slices.Contains(stop, piece) {
 			break
 		}
 		out = append(out, int32(best))
@@ -177,7 +178,8 @@ func TestOllamaAcceptsOurExports(t *testing.T) {
 			s.Create(t, name, path)
 			var show shown
 			s.Call(t, "/api/show", map[string]any{"model": name}, &show)
-			if !strings.Contains(string(modelfile), show.Template) || show.Template == "" || !strings.Contains(show.Parameters, `"<|im_end|>"`) || !strings.Contains(show.Parameters, "num_ctx") || show.Details.Family != "llama" {
+			if !strings.Contains(string(modelfile), show.Template) || show.Template == "" || !strings.Contains(show.Parameters, `"<|im_end|>"`) ||
+				!strings.Contains(show.Parameters, "num_ctx") || show.Details.Family != "llama" {
 				t.Errorf("shown: %+v", show)
 			}
 			exact := name == "f16" || name == "ours"
@@ -198,7 +200,8 @@ func TestOllamaAcceptsOurExports(t *testing.T) {
 	}
 }
 
-func compareChat(t *testing.T, s *ollama.Server, in contract.Input, name string, conversation []template.Message, tmpl *template.Template, exact bool) int {
+func compareChat(t *testing.T, s *ollama.Server, in contract.Input, name string,
+	conversation []template.Message, tmpl *template.Template, exact bool) int {
 	t.Helper()
 	prompt, err := tmpl.Prompt(conversation)
 	if err != nil {
@@ -212,7 +215,8 @@ func compareChat(t *testing.T, s *ollama.Server, in contract.Input, name string,
 	s.Call(t, "/api/chat", map[string]any{"model": name, "messages": conversation, "options": options}, &chat)
 	s.Call(t, "/api/generate", map[string]any{"model": name, "prompt": prompt, "raw": true, "options": options}, &raw)
 	if chat.Message.Content != raw.Response || chat.PromptTokens != raw.PromptTokens {
-		t.Errorf("%s answers %q to the conversation (%d tokens) and %q to our prompt (%d tokens)", name, chat.Message.Content, chat.PromptTokens, raw.Response, raw.PromptTokens)
+		t.Errorf("%s answers %q to the conversation (%d tokens) and %q to our prompt (%d tokens)",
+			name, chat.Message.Content, chat.PromptTokens, raw.Response, raw.PromptTokens)
 	}
 	// A quantized model may choose another word if two are almost equally likely.
 	want, n := greedy(t, in, prompt, tmpl.Stop())

@@ -40,7 +40,8 @@ func Start(t testing.TB) *Server {
 	l.Close() // the server gets only the number of the port
 	home := t.TempDir()
 	s := &Server{program: program, url: "http://" + address}
-	s.env = append(os.Environ(), "OLLAMA_HOST="+address, "OLLAMA_MODELS="+filepath.Join(home, "models"), "HOME="+home, "OLLAMA_KEEP_ALIVE=10s", "OLLAMA_KV_CACHE_TYPE=f16")
+	s.env = append(os.Environ(), "OLLAMA_HOST="+address, "OLLAMA_MODELS="+filepath.Join(home, "models"),
+		"HOME="+home, "OLLAMA_KEEP_ALIVE=10s", "OLLAMA_KV_CACHE_TYPE=f16")
 	var said bytes.Buffer
 	cmd := exec.Command(program, "serve")
 	cmd.Env, cmd.Stdout, cmd.Stderr = s.env, &said, &said

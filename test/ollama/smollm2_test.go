@@ -50,7 +50,8 @@ func tunedSmolLM2(t *testing.T) (contract.Input, string) {
 	if _, err := importer.Import(t.Context(), pretrained.Folder(t, pretrained.SmolLM2), base, importer.Options{}); err != nil {
 		t.Fatal(err)
 	}
-	in := stagetest.Input(t, "dataset", "tickets.csv", easyTickets(240), `{"model":"smollm2","task":"classification","training":{"max_steps":25}}`)
+	in := stagetest.Input(t, "dataset", "tickets.csv", easyTickets(240),
+		`{"model":"smollm2","task":"classification","training":{"max_steps":25}}`)
 	tunedtest.AddTree(t, &in, contract.ModelInputs, "", base)
 	for _, s := range []struct {
 		run  contract.Stage
@@ -135,11 +136,13 @@ func TestSmolLM2AnswersAlikeEverywhere(t *testing.T) {
 				t.Fatal(err)
 			}
 			var rendered, chat, raw answered
-			s.Call(t, "/api/chat", map[string]any{"model": name, "messages": conversation, "options": options, "_debug_render_only": true}, &rendered)
+			s.Call(t, "/api/chat",
+				map[string]any{"model": name, "messages": conversation, "options": options, "_debug_render_only": true}, &rendered)
 			s.Call(t, "/api/chat", map[string]any{"model": name, "messages": conversation, "options": options}, &chat)
 			s.Call(t, "/api/generate", map[string]any{"model": name, "prompt": prompt, "raw": true, "options": options}, &raw)
 			if rendered.Debug.Rendered != prompt || chat.PromptTokens != raw.PromptTokens {
-				t.Errorf("%s: the prompt is %q (%d tokens), want %q (%d tokens)", kind, rendered.Debug.Rendered, chat.PromptTokens, prompt, raw.PromptTokens)
+				t.Errorf("%s: the prompt is %q (%d tokens), want %q (%d tokens)",
+					kind, rendered.Debug.Rendered, chat.PromptTokens, prompt, raw.PromptTokens)
 			}
 			if chat.Message.Content != want[i] {
 				t.Errorf("%s answers %q to %q, want %q", kind, chat.Message.Content, q, want[i])

@@ -33,7 +33,8 @@ done
 func (l *lab) scans(program string, every, pause time.Duration, hosts ...string) string {
 	for _, host := range hosts {
 		l.write(l.path(host, "etc/virus-scan"), scan)
-		l.service(host, "virus-scan", "root", "/", "", fmt.Sprintf("bash /etc/virus-scan %s %d %d", program, every.Milliseconds(), pause.Milliseconds()))
+		l.service(host, "virus-scan", "root", "/", "",
+			fmt.Sprintf("bash /etc/virus-scan %s %d %d", program, every.Milliseconds(), pause.Milliseconds()))
 		l.t.Cleanup(func() { _, _ = l.try("ssh " + host + " sudo systemctl stop virus-scan") })
 	}
 	return "virus-scan"
@@ -58,13 +59,15 @@ func trainingStalls(l *lab) map[string][]string {
 	l.t.Cleanup(func() { _, _ = l.try("tunemesh job cancel " + job) })
 	node := l.hostOf(job, api.KindTraining)
 	time.Sleep(time.Minute)
-	return map[string][]string{"JOB": {job}, "NODE": {node}, "PROGRAM": {l.scans("[t]unemesh.trainer", time.Second, 900*time.Millisecond, node)}}
+	return map[string][]string{"JOB": {job}, "NODE": {node},
+		"PROGRAM": {l.scans("[t]unemesh.trainer", time.Second, 900*time.Millisecond, node)}}
 }
 
 // custom submits a job with a stage that runs a shell command.
 func (l *lab) custom(command string) (job string) {
 	l.t.Helper()
-	pipeline := api.Pipeline{Stages: []api.StageSpec{{Name: "custom", Command: []string{"sh", "-c", command + "; cp /var/lib/shared/result.json $TUNEMESH_RESULT"}}}}
+	pipeline := api.Pipeline{
+		Stages: []api.StageSpec{{Name: "custom", Command: []string{"sh", "-c", command + "; cp /var/lib/shared/result.json $TUNEMESH_RESULT"}}}}
 	l.write(l.path(desk, "home/custom.json"), string(must(json.Marshal(pipeline))))
 	return l.submit(" --pipeline custom.json")
 }

@@ -38,7 +38,8 @@ func (l *lab) awaitMessage(alert, page string) {
 	l.t.Helper()
 	l.eventually("Alertmanager sends "+alert+" to the chat", time.Minute, func() error {
 		log := l.run("ssh monitor sudo journalctl -u chat -n 1000")
-		if !strings.Contains(log, "/hooks/tunemesh ") || !strings.Contains(log, `"alertname":"`+alert+`"`) || !strings.Contains(log, "/docs/runbook.md#"+page) {
+		if !strings.Contains(log, "/hooks/tunemesh ") || !strings.Contains(log, `"alertname":"`+alert+`"`) ||
+			!strings.Contains(log, "/docs/runbook.md#"+page) {
 			return fmt.Errorf("it got %q", log)
 		}
 		return nil

@@ -80,10 +80,12 @@ func fill(t *testing.T, command string, words map[string][]string) []string {
 
 func TestCommandsAreReadAsAPersonReadsThem(t *testing.T) {
 	got := commands(t, "cluster.md", "Start a cluster")
-	if len(got) != 3 || !strings.HasPrefix(got[1], "tunemesh controlplane --bootstrap-expect 3") || !strings.Contains(got[1], " --s3-endpoint ") {
+	if len(got) != 3 || !strings.HasPrefix(got[1], "tunemesh controlplane --bootstrap-expect 3") ||
+		!strings.Contains(got[1], " --s3-endpoint ") {
 		t.Errorf("%q", got)
 	}
-	if got := fill(t, "ssh NODE x JOB", map[string][]string{"NODE": {"a"}, "JOB": {"1", "2"}}); !slices.Equal(got, []string{"ssh a x 1", "ssh a x 2"}) {
+	if got := fill(t, "ssh NODE x JOB",
+		map[string][]string{"NODE": {"a"}, "JOB": {"1", "2"}}); !slices.Equal(got, []string{"ssh a x 1", "ssh a x 2"}) {
 		t.Errorf("%q", got)
 	}
 }

@@ -45,7 +45,8 @@ func fills(alert, word, host, size string) fault {
 // blocks is a fault of a firewall that drops the port of the servers.
 func blocks(alert, word, host, hook, rule string) fault {
 	return fault{alert: alert, how: "a firewall on " + host, causes: func(l *lab) map[string][]string {
-		l.run("ssh " + host + " 'sudo nft add table inet filter; sudo nft add chain inet filter " + hook + " \"{ type filter hook " + hook + " priority 0; }\"; sudo nft add rule inet filter " + hook + " " + rule + " drop'")
+		l.run("ssh " + host + " 'sudo nft add table inet filter; sudo nft add chain inet filter " + hook +
+			" \"{ type filter hook " + hook + " priority 0; }\"; sudo nft add rule inet filter " + hook + " " + rule + " drop'")
 		return map[string][]string{word: {host}}
 	}}
 }
@@ -134,7 +135,8 @@ func (l *lab) submitFor(dataset, flags string) string {
 
 // things returns a data set that a model learns within some steps.
 func things() string {
-	kinds := []string{"apple,fruit", "carrot,vegetable", "salmon,fish", "hammer,tool", "piano,instrument", "oak,tree", "copper,metal", "tennis,sport"}
+	kinds := []string{"apple,fruit", "carrot,vegetable", "salmon,fish",
+		"hammer,tool", "piano,instrument", "oak,tree", "copper,metal", "tennis,sport"}
 	var csv strings.Builder
 	csv.WriteString("text,label\n")
 	for i := range 400 {

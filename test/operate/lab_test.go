@@ -80,7 +80,8 @@ func (l *lab) boot(name, dir string) {
 	l.write(script, string(must(tools.ReadFile("host/init"))))
 	cmd := exec.Command("/bin/bash", script, name, dir)
 	cmd.Env = append(os.Environ(), "TUNEMESH="+l.binary)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWNET | syscall.CLONE_NEWUTS | syscall.CLONE_NEWPID}
+	cmd.SysProcAttr = &syscall.SysProcAttr{
+		Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWNET | syscall.CLONE_NEWUTS | syscall.CLONE_NEWPID}
 	if name == desk {
 		cmd.SysProcAttr.Cloneflags &^= syscall.CLONE_NEWPID // ssh needs to see the other hosts
 	}
@@ -124,7 +125,8 @@ func (l *lab) service(host, name, user, folder, env, command string) {
 		l.write(l.path(host, "etc/"+name+".env"), env)
 		env = "EnvironmentFile=/etc/" + name + ".env\n"
 	}
-	l.write(l.path(host, "etc/systemd/system/"+name+".service"), "[Service]\nUser="+user+"\nWorkingDirectory="+folder+"\n"+env+"ExecStart="+command+"\n")
+	l.write(l.path(host, "etc/systemd/system/"+name+".service"),
+		"[Service]\nUser="+user+"\nWorkingDirectory="+folder+"\n"+env+"ExecStart="+command+"\n")
 	l.run("ssh " + host + " sudo systemctl start " + name)
 }
 

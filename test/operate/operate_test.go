@@ -24,13 +24,15 @@ func TestAnAdministratorCanFollowTheDocuments(t *testing.T) {
 	if binary == "" {
 		t.Skip("takes minutes: run make suite NAME=operate")
 	}
-	for name, debian := range map[string]string{"ip": "iproute2", "nsenter": "util-linux", "redis-server": "redis-server", "prometheus": "prometheus",
+	for name, debian := range map[string]string{"ip": "iproute2",
+		"nsenter": "util-linux", "redis-server": "redis-server", "prometheus": "prometheus",
 		"prometheus-alertmanager": "prometheus-alertmanager"} {
 		if _, err := exec.LookPath(name); err != nil || os.Getuid() != 0 {
 			t.Skipf("needs root and the program %s (Debian: %s)", name, debian)
 		}
 	}
-	if out, err := exec.Command("unshare", "--mount", "--uts", "--net", "--pid", "--fork", "ip", "link", "add", "type", "veth").CombinedOutput(); err != nil {
+	if out, err := exec.Command("unshare", "--mount", "--uts", "--net", "--pid",
+		"--fork", "ip", "link", "add", "type", "veth").CombinedOutput(); err != nil {
 		t.Skipf("cannot make hosts out of namespaces here: %v %s", err, out)
 	}
 	l := newLab(t, must(filepath.Abs(binary)))
@@ -99,7 +101,8 @@ func (l *lab) cluster() {
 
 	// Another server joins with the printed line, and leaves again.
 	l.host("s4", "10.0.0.8", "")
-	l.service("s4", "tunemesh-controlplane", "tunemesh", "/var/lib/tunemesh", "", l.run(named(t, "cluster.md", "tunemesh token create --role server")))
+	l.service("s4", "tunemesh-controlplane", "tunemesh", "/var/lib/tunemesh",
+		"", l.run(named(t, "cluster.md", "tunemesh token create --role server")))
 	leave := strings.Replace(named(t, "cluster.md", "tunemesh cluster leave"), "THAT-SERVER", "10.0.0.8", 1)
 	l.eventually("the new server is a member", time.Minute, func() error { _, err := l.try(leave); return err })
 }
@@ -114,7 +117,8 @@ func (l *lab) workstations() {
 		}
 		l.host(name, address, size)
 		l.nas(name)
-		l.service(name, "tunemesh-nodeagent", "tunemesh", "/var/lib/tunemesh", "", strings.TrimSpace(l.run(steps[0]))+" --spool-bytes 70000000 --stage-read /var/lib/shared")
+		l.service(name, "tunemesh-nodeagent", "tunemesh", "/var/lib/tunemesh", "",
+			strings.TrimSpace(l.run(steps[0]))+" --spool-bytes 70000000 --stage-read /var/lib/shared")
 	}
 	l.awaitNodes()
 	for _, c := range steps[1:] {

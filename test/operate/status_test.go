@@ -27,7 +27,8 @@ func (l *lab) healthy() {
 		if server.Leader && server.Name == s.Leader {
 			leaders++
 		}
-		if !server.Voter || server.Error != "" || server.Version == "" || server.Disk == nil || server.Disk.FreeBytes <= 0 || server.CertificateEnds == nil {
+		if !server.Voter || server.Error != "" || server.Version == "" ||
+			server.Disk == nil || server.Disk.FreeBytes <= 0 || server.CertificateEnds == nil {
 			l.t.Errorf("a healthy server is %+v", server)
 		}
 	}

@@ -29,7 +29,8 @@ func TestTheSameJobGivesTheSameLossesOnBothEngines(t *testing.T) {
 			if a.Engine != "native" || b.Engine != "peft" {
 				t.Fatalf("engines %s and %s", a.Engine, b.Engine)
 			}
-			if a.Steps != 20 || b.Steps != a.Steps || b.Tokens != a.Tokens || b.TrainableParams != a.TrainableParams || b.BaseParams != a.BaseParams {
+			if a.Steps != 20 || b.Steps != a.Steps || b.Tokens != a.Tokens ||
+				b.TrainableParams != a.TrainableParams || b.BaseParams != a.BaseParams {
 				t.Errorf("native %+v\npeft %+v", a, b)
 			}
 			if !(b.FinalEvalLoss < b.FirstEvalLoss-0.1) {

@@ -74,7 +74,8 @@ func BenchmarkAgainstPyTorch(b *testing.B) {
 	}
 	for range rounds {
 		for name, compute := range ours {
-			add(name, ask(b, []string{"TUNEMESH_TEST_STAGE=bench", "TUNEMESH_BENCH_MODEL=" + dir, "TUNEMESH_BENCH_STEPS=" + strconv.Itoa(steps), "TUNEMESH_BENCH_COMPUTE=" + compute}, os.Args[0]))
+			add(name, ask(b, []string{"TUNEMESH_TEST_STAGE=bench", "TUNEMESH_BENCH_MODEL=" + dir,
+				"TUNEMESH_BENCH_STEPS=" + strconv.Itoa(steps), "TUNEMESH_BENCH_COMPUTE=" + compute}, os.Args[0]))
 		}
 		for _, s := range settings {
 			add(s.name, ask(b, passive, python, filepath.Join("testdata", "pytorch_bench.py"), dir, filepath.Join(dir, "batch.json"),
@@ -157,7 +158,8 @@ func writeSmol(b *testing.B, dir string) {
 		if err := weights.FromF32(data, weights.BF16, values); err != nil {
 			b.Fatal(err)
 		}
-		tensors = append(tensors, weightstest.Tensor{TensorInfo: weights.TensorInfo{Name: spec.Name, DType: weights.BF16, Shape: spec.Shape}, Data: data})
+		tensors = append(tensors,
+			weightstest.Tensor{TensorInfo: weights.TensorInfo{Name: spec.Name, DType: weights.BF16, Shape: spec.Shape}, Data: data})
 	}
 	batch := make([][]int32, benchRows)
 	for i := range batch {
@@ -200,7 +202,8 @@ func benchNative() error {
 	}
 	c := contract.Config{}.WithDefaults().Training
 	c.LearningRate, c.BasePrecision, c.Compute = 1e-4, "bf16", os.Getenv("TUNEMESH_BENCH_COMPUTE")
-	e, err := native.Open(context.Background(), engine.Spec{ModelName: "smol", ModelDir: dir, Shape: smol(), Training: c, Seed: 1, MaxTokens: benchRows * benchLength})
+	e, err := native.Open(context.Background(),
+		engine.Spec{ModelName: "smol", ModelDir: dir, Shape: smol(), Training: c, Seed: 1, MaxTokens: benchRows * benchLength})
 	if err != nil {
 		return err
 	}

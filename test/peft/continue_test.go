@@ -22,7 +22,8 @@ const earlier = "job_01JDCK3V5W8M2N4P6Q7R8S9T0V"
 // the other settings from it.
 func from(t *testing.T, engine, dir string) contract.Input {
 	t.Helper()
-	in := job(t, llama(), `{"model":"tiny","export":{"skip_merged":true},"training":{"engine":"`+engine+`","init_adapter":"`+earlier+`","load_best":false,"epochs":1,"batch_size":4,"gradient_accumulation":2,"learning_rate":0.01,"checkpoint_steps":5,"logging_steps":1}}`)
+	in := job(t, llama(), `{"model":"tiny","export":{"skip_merged":true},"training":{"engine":"`+engine+`","init_adapter":"`+earlier+
+		`","load_best":false,"epochs":1,"batch_size":4,"gradient_accumulation":2,"learning_rate":0.01,"checkpoint_steps":5,"logging_steps":1}}`)
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -50,7 +51,8 @@ func TestEachEngineContinuesFromTheOthersAdapter(t *testing.T) {
 			own, ownLog := run(t, from(t, order[0], dir))
 			for _, s := range []training.Summary{other, own} {
 				c := s.Continued
-				if c == nil || c.From != earlier || c.Rank != 4 || c.Alpha != 6 || !c.RSLoRA || !slices.Equal(c.TargetModules, []string{"q_proj", "v_proj"}) {
+				if c == nil || c.From != earlier || c.Rank != 4 || c.Alpha != 6 ||
+					!c.RSLoRA || !slices.Equal(c.TargetModules, []string{"q_proj", "v_proj"}) {
 					t.Fatalf("%s continued %+v", s.Engine, c)
 				}
 				d := math.Abs(s.FirstEvalLoss - last.FinalEvalLoss)
@@ -77,7 +79,8 @@ func TestBothEnginesContinueFromAnAdapterOfPEFT(t *testing.T) {
 	want := lossOf(t, python, base, dir)
 	for _, engine := range []string{"native", "peft"} {
 		t.Run(engine, func(t *testing.T) {
-			in := job(t, llama(), `{"model":"tiny","export":{"skip_merged":true},"training":{"engine":"`+engine+`","init_adapter":"`+dir+`","load_best":false,"epochs":1,"batch_size":4,"gradient_accumulation":2,"learning_rate":0.01}}`)
+			in := job(t, llama(), `{"model":"tiny","export":{"skip_merged":true},"training":{"engine":"`+engine+`","init_adapter":"`+
+				dir+`","load_best":false,"epochs":1,"batch_size":4,"gradient_accumulation":2,"learning_rate":0.01}}`)
 			s, _ := run(t, in)
 			if math.Abs(s.FirstEvalLoss-want) > tolerance {
 				t.Errorf("it starts with a loss of %.6f, Transformers computes %.6f", s.FirstEvalLoss, want)

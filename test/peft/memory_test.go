@@ -63,7 +63,8 @@ func TestTheEstimateOfPeftsMemoryAgreesWithThePeak(t *testing.T) {
 		{"wide", `"base_precision":"f32","workers":2`, 4, 256, false},
 		{"wide", `"base_precision":"f32","workers":2,"sharding":"fsdp"`, 4, 256, false},
 	} {
-		name := fmt.Sprintf("%s %s %dx%d", c.shape, strings.NewReplacer(`"base_precision":`, "", `"`, "", ",", " ").Replace(c.training), c.rows, c.length)
+		name := fmt.Sprintf("%s %s %dx%d",
+			c.shape, strings.NewReplacer(`"base_precision":`, "", `"`, "", ",", " ").Replace(c.training), c.rows, c.length)
 		if c.recompute {
 			name += " recomputed"
 		}
@@ -74,7 +75,8 @@ func TestTheEstimateOfPeftsMemoryAgreesWithThePeak(t *testing.T) {
 				t.Fatal(err)
 			}
 			training := config.WithDefaults().Training
-			chosen, err := plan.ChooseSettings(training, planShape(shape), plan.Machine{Torch: plan.TorchOn("cpu", false, training)}, plan.Data{Length: c.length})
+			chosen, err := plan.ChooseSettings(training, planShape(shape),
+				plan.Machine{Torch: plan.TorchOn("cpu", false, training)}, plan.Data{Length: c.length})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -32,7 +32,8 @@ func TestAWholePipelineOnEachEngine(t *testing.T) {
 	if err := json.Unmarshal(dev.run(t, "job", "submit", "--dry-run", "--json", "--set", "training.engine=peft"), &planned); err != nil {
 		t.Fatal(err)
 	}
-	if len(planned.Stages) != 1 || planned.Stages[0].Engine != "peft" || planned.Stages[0].Waits != "" || len(planned.Stages[0].Nodes) != 1 || !planned.Stages[0].Nodes[0].CanRun {
+	if len(planned.Stages) != 1 || planned.Stages[0].Engine != "peft" || planned.Stages[0].Waits != "" ||
+		len(planned.Stages[0].Nodes) != 1 || !planned.Stages[0].Nodes[0].CanRun {
 		t.Errorf("the plan is %+v", planned)
 	}
 	var losses []float64

@@ -288,7 +288,8 @@ func TestAStrangerInAWorkersPlaceStopsTheStart(t *testing.T) {
 	if err == nil {
 		_ = e.Close()
 	}
-	if did, _ := os.ReadFile(note); err == nil || strings.Contains(string(did), "serves") || !strings.Contains(err.Error(), "does not answer") {
+	if did, _ := os.ReadFile(note); err == nil || strings.Contains(string(did), "serves") ||
+		!strings.Contains(err.Error(), "does not answer") {
 		t.Errorf("the first worker %s, and the start ended with %v", did, err)
 	}
 }

@@ -24,7 +24,8 @@ func TestWholePreferenceJobs(t *testing.T) {
 		t.Run(c.objective+" with "+c.workers+" workers, sharding "+c.sharding, func(t *testing.T) {
 			var job api.JobDetail
 			if err := json.Unmarshal(dev.run(t, "job", "submit", "--dataset", "../../examples/better-answers.jsonl", "--json",
-				"--set", "training.engine=peft", "--set", "training.objective="+c.objective, "--set", "training.workers="+c.workers, "--set", "training.sharding="+c.sharding,
+				"--set", "training.engine=peft", "--set", "training.objective="+c.objective,
+				"--set", "training.workers="+c.workers, "--set", "training.sharding="+c.sharding,
 				"--set", "training.max_steps=6", "--set", "training.max_eval_samples=4", "--set", "evaluation.max_samples=2"), &job); err != nil {
 				t.Fatal(err)
 			}

@@ -139,7 +139,8 @@ func start(t *testing.T, in contract.Input) *process {
 		t.Fatal(err)
 	}
 	cmd := exec.Command(os.Args[0])
-	cmd.Env = append(os.Environ(), "TUNEMESH_TEST_STAGE=1", contract.EnvInput+"="+filepath.Join(dir, "input.json"), contract.EnvResult+"="+filepath.Join(dir, "result.json"))
+	cmd.Env = append(os.Environ(), "TUNEMESH_TEST_STAGE=1",
+		contract.EnvInput+"="+filepath.Join(dir, "input.json"), contract.EnvResult+"="+filepath.Join(dir, "result.json"))
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
 	if err != nil {

@@ -12,7 +12,9 @@ import (
 
 const configHead = `# Job settings
 
-A job's ` + "`config`" + ` is a JSON object. Every field has a default. On the command line, set a field by its path: ` + "`--set training.rank=16`" + `. Unknown fields and invalid values are refused when you submit the job. If the pipeline has custom stages, unknown fields are allowed and passed on to them. Servers and nodes have [settings of their own](settings.md).
+A job's ` + "`config`" + ` is a JSON object. Every field has a default. On the command line, set a field by its path: ` +
+	"`--set training.rank=16`" +
+	`. Unknown fields and invalid values are refused when you submit the job. If the pipeline has custom stages, unknown fields are allowed and passed on to them. Servers and nodes have [settings of their own](settings.md).
 
 This page is generated from the code: ` + "`TUNEMESH_UPDATE=1 go test ./test/rules`" + `
 

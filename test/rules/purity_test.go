@@ -21,7 +21,8 @@ var (
 	impureImports = []string{"os", "net", "math/rand", "crypto/rand", "syscall", "log", "io/ioutil", "runtime",
 		module + "internal/atomicfile", module + "internal/failpoint", module + "internal/filehash", module + "internal/wait"}
 	impureNames = map[string][]string{
-		"time":                     {"Now", "Since", "Until", "After", "AfterFunc", "Tick", "NewTimer", "NewTicker", "Sleep", "Local", "LoadLocation"},
+		"time": {"Now", "Since", "Until", "After", "AfterFunc",
+			"Tick", "NewTimer", "NewTicker", "Sleep", "Local", "LoadLocation"},
 		"context":                  {"WithTimeout", "WithTimeoutCause", "WithDeadline", "WithDeadlineCause"},
 		"fmt":                      {"Print", "Printf", "Println"},
 		"github.com/oklog/ulid/v2": {"Make", "Now", "DefaultEntropy"},
@@ -140,7 +141,8 @@ func typeCheck(t *testing.T, dir string) (*token.FileSet, []*ast.File, *types.In
 		path, file, _ := strings.Cut(strings.TrimSpace(line), "=")
 		compiled[path] = file
 	}
-	config := types.Config{Importer: importer.ForCompiler(fset, "gc", func(path string) (io.ReadCloser, error) { return os.Open(compiled[path]) })}
+	config := types.Config{Importer: importer.ForCompiler(fset, "gc",
+		func(path string) (io.ReadCloser, error) { return os.Open(compiled[path]) })}
 	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}, Uses: map[*ast.Ident]types.Object{}}
 	if _, err := config.Check(dir, fset, files, info); err != nil {
 		t.Fatal(err)

@@ -44,7 +44,8 @@ type agentLife struct {
 func newAgent(m *mesh, number int) (*agent, error) {
 	name := fmt.Sprintf("a%d", number)
 	a := &agent{mesh: m, name: name, host: m.net.host(name, fmt.Sprintf("10.0.2.%d", number))}
-	a.machine = &machine{name: name, rand: m.shared(name), dir: filepath.Join(m.dir, name), table: map[string]*trainer{}, forgets: m.plant.forgetfulLauncher}
+	a.machine = &machine{name: name, rand: m.shared(name), dir: filepath.Join(m.dir, name),
+		table: map[string]*trainer{}, forgets: m.plant.forgetfulLauncher}
 	id, err := m.newIdentity(a.machine.dir, name)
 	a.id = id.NodeID
 	return a, err
@@ -87,7 +88,8 @@ func (a *agent) start() {
 // live joins and runs the agent as the command `tunemesh nodeagent` does.
 func (a *agent) live(ctx context.Context, l *agentLife) error {
 	dir := a.machine.path("")
-	connections := &http.Transport{DialContext: l.process.dial, MaxIdleConnsPerHost: 8, IdleConnTimeout: time.Minute, ResponseHeaderTimeout: time.Minute}
+	connections := &http.Transport{DialContext: l.process.dial, MaxIdleConnsPerHost: 8,
+		IdleConnTimeout: time.Minute, ResponseHeaderTimeout: time.Minute}
 	defer connections.CloseIdleConnections()
 	web := &http.Client{Transport: connections}
 	id, err := nodeagent.LoadIdentity(dir)

@@ -50,7 +50,8 @@ type job struct {
 const askLimit = 6 * time.Second
 
 func newClients(m *mesh) *clients {
-	c := &clients{mesh: m, history: invariant.NewHistory(), readers: map[string][2]*invariant.Reader{}, ghosts: map[string]nodeagent.Identity{}}
+	c := &clients{mesh: m, history: invariant.NewHistory(),
+		readers: map[string][2]*invariant.Reader{}, ghosts: map[string]nodeagent.Identity{}}
 	c.process = m.net.host("client", "10.0.3.1").boot()
 	c.web = &http.Client{Transport: &http.Transport{DialContext: c.process.dial, MaxIdleConnsPerHost: 16, IdleConnTimeout: 20 * time.Second}}
 	c.token, _ = tokenOf(api.RoleAdmin)
@@ -59,7 +60,8 @@ func newClients(m *mesh) *clients {
 
 // patient returns a client that retries, as in real use.
 func (c *clients) patient() *client.Client {
-	return client.New(client.Config{Servers: c.mesh.urls(), Token: c.token, HTTP: c.web, UserAgent: "patient", Retries: 40, CallTimeout: 10 * time.Second})
+	return client.New(client.Config{Servers: c.mesh.urls(), Token: c.token,
+		HTTP: c.web, UserAgent: "patient", Retries: 40, CallTimeout: 10 * time.Second})
 }
 
 func (c *clients) ask(server, method, path string, body any) invariant.Answer {
@@ -249,7 +251,8 @@ func (c *clients) read(number int, name string, server string) {
 	called := c.history.Now()
 	a := c.ask(server, http.MethodGet, "/api/v1/nodes/"+id, nil)
 	if n, err := invariant.Decode[api.Node](a); err == nil {
-		c.history.Add(number, called, invariant.Input{Kind: invariant.Read, Key: "node/" + id}, invariant.Output{Status: 200, Value: n.Drain, Index: n.Index})
+		c.history.Add(number, called, invariant.Input{Kind: invariant.Read, Key: "node/" + id},
+			invariant.Output{Status: 200, Value: n.Drain, Index: n.Index})
 	}
 }
 

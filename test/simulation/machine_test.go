@@ -183,7 +183,8 @@ func (m *machine) spawn(by *process, rel string, fence uint64, spec launcher.Spe
 	if old != nil {
 		m.fault = append(m.fault, fmt.Sprintf("I8: fence %d was started twice on %s", fence, m.name))
 	}
-	t := &trainer{machine: m, launch: rel, fence: fence, boot: m.boot, by: by, begun: time.Now(), signal: make(chan time.Duration, 8), done: make(chan struct{})}
+	t := &trainer{machine: m, launch: rel, fence: fence, boot: m.boot, by: by,
+		begun: time.Now(), signal: make(chan time.Duration, 8), done: make(chan struct{})}
 	m.table[rel] = t
 	m.all = append(m.all, t)
 	go t.run(spec, rand.New(rand.NewPCG(m.rand.Uint64(), fence)))

@@ -42,7 +42,8 @@ func newMesh(p plan, broken plant, dir string, log *slog.Logger) (*mesh, error) 
 		return nil, err
 	}
 	for i := range p.servers {
-		s := &server{mesh: m, id: fmt.Sprintf("s%d", i+1), host: m.net.host(fmt.Sprintf("s%d", i+1), fmt.Sprintf("10.0.1.%d", i+1)), disk: newDisk(p.seed, uint64(i))}
+		s := &server{mesh: m, id: fmt.Sprintf("s%d", i+1),
+			host: m.net.host(fmt.Sprintf("s%d", i+1), fmt.Sprintf("10.0.1.%d", i+1)), disk: newDisk(p.seed, uint64(i))}
 		s.dir = fmt.Sprintf("%s/%s", dir, s.id)
 		s.disk.forgets = broken.forgottenEntries
 		m.servers = append(m.servers, s)

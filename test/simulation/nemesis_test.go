@@ -206,7 +206,8 @@ func (x *nemesis) net(f fault) (undo func()) {
 		m.net.reset(servers[f.target], servers[f.other])
 		return func() {}
 	case lossEverybody:
-		return m.disturb(everybody, func(l *link) { l.loss += 0.05 + 0.25*f.amount }, func(l *link) { l.loss = max(0, l.loss-0.05-0.25*f.amount) })
+		return m.disturb(everybody, func(l *link) { l.loss += 0.05 + 0.25*f.amount },
+			func(l *link) { l.loss = max(0, l.loss-0.05-0.25*f.amount) })
 	case lossServer:
 		return m.disturb(server(), func(l *link) { l.loss += 0.1 + 0.4*f.amount }, func(l *link) { l.loss = max(0, l.loss-0.1-0.4*f.amount) })
 	case delay:

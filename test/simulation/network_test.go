@@ -62,7 +62,8 @@ type link struct {
 }
 
 func newNetwork(seed uint64) *network {
-	return &network{seed: seed, hosts: map[string]*host{}, links: map[[2]string]*link{}, changed: make(chan struct{}), conns: map[*end]struct{}{}}
+	return &network{seed: seed, hosts: map[string]*host{}, links: map[[2]string]*link{},
+		changed: make(chan struct{}), conns: map[*end]struct{}{}}
 }
 
 // host adds a host with the given address.

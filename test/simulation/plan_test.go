@@ -48,7 +48,8 @@ type fault struct {
 }
 
 func (f fault) String() string {
-	return fmt.Sprintf("%s %s (%d, %d, %.2f) for %s", f.at.Round(time.Millisecond), f.kind, f.target, f.other, f.amount, f.holds.Round(time.Millisecond))
+	return fmt.Sprintf("%s %s (%d, %d, %.2f) for %s",
+		f.at.Round(time.Millisecond), f.kind, f.target, f.other, f.amount, f.holds.Round(time.Millisecond))
 }
 
 // The kinds of faults.
@@ -90,7 +91,8 @@ type weighted struct {
 }
 
 var serverFaults = []weighted{
-	{killServer, 8, 20}, {killLeader, 10, 15}, {killAll, 2, 10}, {loseServer, 5, 25}, {handOver, 6, 0}, {slowDisk, 4, 20}, {hangingDisk, 2, 15}, {wrongClock, 5, 5},
+	{killServer, 8, 20}, {killLeader, 10, 15}, {killAll, 2, 10}, {loseServer, 5, 25},
+	{handOver, 6, 0}, {slowDisk, 4, 20}, {hangingDisk, 2, 15}, {wrongClock, 5, 5},
 }
 
 var netFaults = []weighted{
@@ -99,7 +101,8 @@ var netFaults = []weighted{
 }
 
 var agentFaults = []weighted{
-	{killAgent, 12, 10}, {rebootAgent, 4, 30}, {cutAgent, 6, 60}, {zombieAgent, 3, 0}, {muteAgent, 4, 60}, {deafAgent, 4, 60}, {cutAgentStore, 3, 30},
+	{killAgent, 12, 10}, {rebootAgent, 4, 30}, {cutAgent, 6, 60},
+	{zombieAgent, 3, 0}, {muteAgent, 4, 60}, {deafAgent, 4, 60}, {cutAgentStore, 3, 30},
 	{lateResult, 4, 0},
 }
 

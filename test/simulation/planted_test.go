@@ -27,10 +27,12 @@ func TestPlantedBugsAreFound(t *testing.T) {
 		every  time.Duration // how often it happens
 		want   []string      // one of these violations must be found
 	}{
-		{"a crash takes fsynced entries along", func() plant { return plant{forgottenEntries: 8} }, killAll, 15 * time.Second, []string{"I1", "I9"}},
+		{"a crash takes fsynced entries along", func() plant { return plant{forgottenEntries: 8} },
+			killAll, 15 * time.Second, []string{"I1", "I9"}},
 		{"a stale fence is accepted", func() plant { return plant{staleFences: true} }, lateResult, 15 * time.Second, []string{"I3"}},
 		{"each server serves reads", func() plant { return plant{staleReads: true} }, cutServers, 15 * time.Second, []string{"I9"}},
-		{"a restarted agent forgets what runs", func() plant { return plant{forgetfulLauncher: true} }, killAgent, 10 * time.Second, []string{"I8"}},
+		{"a restarted agent forgets what runs", func() plant { return plant{forgetfulLauncher: true} },
+			killAgent, 10 * time.Second, []string{"I8"}},
 		{"the event store loses lines", func() plant { return plant{drops: oneIn(20)} }, resetConns, 20 * time.Second, []string{"I5"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

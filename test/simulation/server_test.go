@@ -59,7 +59,8 @@ type serverLife struct {
 func (s *server) url() string { return "http://" + net.JoinHostPort(s.host.ip, httpPort) }
 
 func (s *server) row() state.Server {
-	return state.Server{ID: s.id, Name: s.id, RaftAddress: net.JoinHostPort(s.host.ip, raftPort), HTTPAddress: s.url(), Version: "simulated", Protocol: api.ProtocolVersion}
+	return state.Server{ID: s.id, Name: s.id, RaftAddress: net.JoinHostPort(s.host.ip, raftPort),
+		HTTPAddress: s.url(), Version: "simulated", Protocol: api.ProtocolVersion}
 }
 
 // raftLayer carries Raft's connections.
@@ -118,7 +119,8 @@ func (s *server) start() error {
 	objects := objectsOf{process: l.process, stores: m.stores}
 	lines := eventsOf{process: l.process, log: m.stores.events, drops: m.plant.drops}
 	l.dispatch = dispatch.New(dispatch.Config{
-		Raft: m.plant.proposing(l.raft), Store: l.raft.Store(), Events: events.Projection{Log: lines}, Publisher: objects, Clock: l.clock, Log: log,
+		Raft: m.plant.proposing(l.raft), Store: l.raft.Store(),
+		Events: events.Projection{Log: lines}, Publisher: objects, Clock: l.clock, Log: log,
 		Rand: m.shared("backoff").Float64,
 	})
 	l.rest, err = rest.New(rest.Config{

@@ -194,7 +194,8 @@ func (s *totals) String() string {
 	}
 	a := s.all
 	return fmt.Sprintf("%d seeds, %d faults, %.1f simulated hours in %s: %d jobs, %d attempts (%d lost), %d processes, %d events, %d operations (%d with an unknown outcome)\n%s",
-		s.seeds, n, a.took.Hours(), time.Since(s.began).Round(time.Second), a.jobs, a.attempts, a.lost, a.trainers, a.events, a.operations, a.unknown, &b)
+		s.seeds, n, a.took.Hours(), time.Since(s.began).Round(time.Second), a.jobs,
+		a.attempts, a.lost, a.trainers, a.events, a.operations, a.unknown, &b)
 }
 
 // TestSimulation runs TUNEMESH_SIMULATION_SEEDS seeds, starting with TUNEMESH_SIMULATION_FIRST. It
@@ -215,7 +216,8 @@ func TestSimulation(t *testing.T) {
 					t.Log(o)
 				}
 				if len(o.violations) > 0 {
-					t.Errorf("seed %d violates %s\nrepeat it with make suite NAME=simulation SEED=%d\n%s", seed, strings.Join(o.violations, "\n"), seed, o.plan)
+					t.Errorf("seed %d violates %s\nrepeat it with make suite NAME=simulation SEED=%d\n%s",
+						seed, strings.Join(o.violations, "\n"), seed, o.plan)
 				}
 			})
 		}

@@ -90,16 +90,20 @@ func (t *trainer) run(spec launcher.Spec, random *rand.Rand) {
 // finish writes what the stage produced.
 func (t *trainer) finish(spec launcher.Spec, ending string, lines int) launcher.Exit {
 	root := filepath.Dir(spec.Output)
-	result := contract.Result{Status: contract.StatusSuccess, Output: map[string]any{"fence": t.fence, "lines": lines}, Metrics: map[string]float64{}}
+	result := contract.Result{Status: contract.StatusSuccess,
+		Output: map[string]any{"fence": t.fence, "lines": lines}, Metrics: map[string]float64{}}
 	switch ending {
 	case endsCrashed:
 		return launcher.Exit{Code: 3}
 	case endsStopped:
-		result = contract.Result{Status: contract.StatusError, Error: &contract.Error{Class: contract.ClassInterrupted, Code: "INTERRUPTED", Message: "told to stop"}}
+		result = contract.Result{Status: contract.StatusError,
+			Error: &contract.Error{Class: contract.ClassInterrupted, Code: "INTERRUPTED", Message: "told to stop"}}
 	case endsFailing:
-		result = contract.Result{Status: contract.StatusError, Error: &contract.Error{Class: contract.ClassTransient, Code: "PLANNED", Message: "as planned"}}
+		result = contract.Result{Status: contract.StatusError,
+			Error: &contract.Error{Class: contract.ClassTransient, Code: "PLANNED", Message: "as planned"}}
 	case endsRefused:
-		result = contract.Result{Status: contract.StatusError, Error: &contract.Error{Class: contract.ClassBadInput, Code: "PLANNED", Message: "as planned"}}
+		result = contract.Result{Status: contract.StatusError,
+			Error: &contract.Error{Class: contract.ClassBadInput, Code: "PLANNED", Message: "as planned"}}
 	case endsWell:
 		if spec.Argv[5] == "true" {
 			break

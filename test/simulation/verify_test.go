@@ -184,7 +184,8 @@ func (c *clients) checkStages(ctx context.Context, j *job, d api.JobDetail, list
 		}
 	}
 	for _, a := range list {
-		if a.Error != nil && !slices.Contains([]string{"PLANNED", "CRASHED", "VANISHED", "DISCONNECTED", "INTERRUPTED", "CANCELLED", "INPUT_UNAVAILABLE", "UPLOAD_FAILED"}, a.Error.Code) {
+		if a.Error != nil && !slices.Contains([]string{"PLANNED", "CRASHED", "VANISHED", "DISCONNECTED",
+			"INTERRUPTED", "CANCELLED", "INPUT_UNAVAILABLE", "UPLOAD_FAILED"}, a.Error.Code) {
 			m.fail("attempt %d of %s failed for an unexpected reason: %s %s", a.Fence, j.id, a.Error.Code, a.Error.Message)
 		}
 	}
@@ -200,7 +201,8 @@ func (c *clients) checkEvents(sum *outcome, attempts map[uint64]api.Attempt) {
 			c.mesh.fail("I5: %s", f)
 		}
 		for _, e := range pair[0].Seen().Events {
-			if e.Type == api.EventLog && attempts[e.Fence].State == api.AttemptSucceeded && !strings.HasPrefix(e.Message, fmt.Sprintf("line %d of ", e.SourceSeq)) {
+			if e.Type == api.EventLog && attempts[e.Fence].State == api.AttemptSucceeded &&
+				!strings.HasPrefix(e.Message, fmt.Sprintf("line %d of ", e.SourceSeq)) {
 				c.mesh.fail("I5: line %d of fence %d of %s reads %q", e.SourceSeq, e.Fence, j.id, e.Message)
 			}
 		}

@@ -30,7 +30,8 @@ const (
 func graph(title, help, unit string, width uint32, lines ...series) *timeseries.PanelBuilder {
 	p := timeseries.NewPanelBuilder().Title(title).Description(help).Unit(unit).Datasource(source).
 		Span(width).Height(height).LineWidth(2).FillOpacity(8).ShowPoints(common.VisibilityModeNever).
-		Legend(common.NewVizLegendOptionsBuilder().DisplayMode(common.LegendDisplayModeList).Placement(common.LegendPlacementBottom).ShowLegend(true))
+		Legend(common.NewVizLegendOptionsBuilder().DisplayMode(common.LegendDisplayModeList).Placement(common.LegendPlacementBottom).ShowLegend(
+			true))
 	for i, l := range lines {
 		p.WithTarget(query(l, i))
 	}

@@ -37,7 +37,8 @@ func (m *maker) tool(program, name string) (string, error) {
 	if _, err := os.Stat(path); err == nil {
 		return path, nil
 	}
-	if err := call([]string{"GOBIN=" + m.tools, "CGO_ENABLED=0", "GOFLAGS=-trimpath", "GOOS=" + runtime.GOOS, "GOARCH=" + runtime.GOARCH}, "go", "install", name); err != nil {
+	if err := call([]string{"GOBIN=" + m.tools, "CGO_ENABLED=0", "GOFLAGS=-trimpath", "GOOS=" + runtime.GOOS, "GOARCH=" + runtime.GOARCH},
+		"go", "install", name); err != nil {
 		return "", err
 	}
 	return path, os.Rename(filepath.Join(m.tools, program), path)

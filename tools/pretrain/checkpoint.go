@@ -78,5 +78,6 @@ func (r *run) restore() error {
 
 // fingerprint identifies the settings that a checkpoint depends on.
 func (r *run) fingerprint() string {
-	return fmt.Sprintf("%+v %d %d %d %g %d %g %d rows=%d", r.Shape.NumParams(), r.RowTokens, r.RowsPerStep, r.Steps, r.PeakRate, r.Warmup, r.WeightDecay, r.Seed, len(r.train))
+	return fmt.Sprintf("%+v %d %d %d %g %d %g %d rows=%d",
+		r.Shape.NumParams(), r.RowTokens, r.RowsPerStep, r.Steps, r.PeakRate, r.Warmup, r.WeightDecay, r.Seed, len(r.train))
 }

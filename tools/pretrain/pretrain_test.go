@@ -22,7 +22,8 @@ import (
 func recipe(t *testing.T) pretrain.Config {
 	t.Helper()
 	c := pretrain.Mini()
-	c.Shape.HiddenSize, c.Shape.IntermediateSize, c.Shape.NumLayers, c.Shape.NumHeads, c.Shape.NumKVHeads, c.Shape.HeadDim = 32, 48, 2, 2, 1, 16
+	c.Shape.HiddenSize, c.Shape.IntermediateSize, c.Shape.NumLayers, c.Shape.NumHeads, c.Shape.NumKVHeads, c.Shape.HeadDim = 32,
+		48, 2, 2, 1, 16
 	c.Vocab, c.RowTokens, c.RowsPerStep, c.Steps, c.Warmup, c.SaveEvery = 300, 24, 4, 12, 2, 4
 	c.Dir, c.Work = t.TempDir(), t.TempDir()
 	c.Log = slog.New(slog.DiscardHandler)

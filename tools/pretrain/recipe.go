@@ -172,7 +172,8 @@ func (r *run) learn(ctx context.Context) error {
 			}
 			perStep := time.Since(began) / time.Duration(done-first)
 			r.Log.Info("step", "step", done, "loss", r.loss, "held_out_loss", held, "perplexity", math.Exp(held), "grad_norm", norm,
-				"tokens_per_sec", float64(r.RowsPerStep*r.RowTokens)/perStep.Seconds(), "left", (perStep * time.Duration(r.Steps-done)).Round(time.Second))
+				"tokens_per_sec", float64(r.RowsPerStep*r.RowTokens)/perStep.Seconds(),
+				"left", (perStep * time.Duration(r.Steps-done)).Round(time.Second))
 		}
 	}
 	return nil

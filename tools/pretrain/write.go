@@ -80,7 +80,8 @@ Loss on the held-out test set: %.3f nats per token (perplexity %.1f). Loss of th
 
 ## How to reproduce it
 
-`+"`make base-model`"+` runs the recipe in tools/pretrain: AdamW, peak learning rate %g, %d steps of %d x %d tokens, seed %d. The same Go release on the same kind of processor gives the same bytes.
+`+"`make base-model`"+
+		` runs the recipe in tools/pretrain: AdamW, peak learning rate %g, %d steps of %d x %d tokens, seed %d. The same Go release on the same kind of processor gives the same bytes.
 `, c.Name, float64(r.Parameters)/1e6, c.Shape.NumLayers, c.Shape.HiddenSize, c.Shape.MaxPositions, c.Shape.VocabSize,
 		float64(r.Tokens)/1e6, runtime.Version(), r.HeldOutLoss, r.HeldOutPerplexity, r.Loss,
 		c.PeakRate, c.Steps, c.RowsPerStep, c.RowTokens, c.Seed)

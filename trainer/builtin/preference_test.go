@@ -30,7 +30,8 @@ func TestTheExamplePreferencesAreLearned(t *testing.T) {
 		}
 		if i == len(chain)-1 {
 			r := result.Output[evaluation.OutputKey].(evaluation.Report)
-			if c := r.Comparisons[0]; r.Verdict.Outcome != contract.OutcomeBetter || c.Metric != "reward_accuracy" || c.Tuned < 0.8 || c.Samples != 48 {
+			if c := r.Comparisons[0]; r.Verdict.Outcome != contract.OutcomeBetter ||
+				c.Metric != "reward_accuracy" || c.Tuned < 0.8 || c.Samples != 48 {
 				t.Errorf("%s: %+v", r.Verdict.Text, c)
 			}
 			return

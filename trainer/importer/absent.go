@@ -77,7 +77,8 @@ func checkWeights(dir string) error {
 	case len(files) > 1:
 		return fmt.Errorf("the folder has %d files with weights (%s, ...), but not their index %s; fetch or copy it too", len(files), filepath.Base(files[0]), weights.IndexName)
 	case len(files) == 1:
-		return fmt.Errorf("the folder has %s, but neither %s nor %s; if the file contains all weights, rename it to the first of these", filepath.Base(files[0]), weights.SingleName, weights.IndexName)
+		return fmt.Errorf("the folder has %s, but neither %s nor %s; if the file contains all weights, rename it to the first of these",
+			filepath.Base(files[0]), weights.SingleName, weights.IndexName)
 	}
 	return fmt.Errorf("the folder has neither %s nor %s; fetch or copy the weights too", weights.SingleName, weights.IndexName)
 }

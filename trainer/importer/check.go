@@ -35,7 +35,8 @@ func Check(path string, weightBytes int64) error {
 	}
 	// All supported number formats take at least two bytes.
 	if need := 2 * f.config.NumParams(); weightBytes > 0 && weightBytes < need {
-		return &UnsupportedError{fmt.Errorf("the weights are %d bytes, but %d parameters need %d in 16 bits: they are quantized or incomplete; choose the original model, or a GGUF file of it", weightBytes, f.config.NumParams(), need)}
+		return &UnsupportedError{fmt.Errorf("the weights are %d bytes, but %d parameters need %d in 16 bits: they are quantized or incomplete; choose the original model, or a GGUF file of it",
+			weightBytes, f.config.NumParams(), need)}
 	}
 	return nil
 }

@@ -39,7 +39,8 @@ func relative(err error, folders ...string) error {
 func Refused(err error) bool {
 	var path *fs.PathError
 	var number syscall.Errno
-	return err != nil && !errors.As(err, &path) && !errors.As(err, &number) && !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded)
+	return err != nil && !errors.As(err, &path) && !errors.As(err, &number) &&
+		!errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded)
 }
 
 // notModel returns the error for a file that is not a GGUF file.

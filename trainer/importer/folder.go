@@ -154,7 +154,8 @@ func checkTensors(config model.Config, src *weights.File, d *Description) ([]wei
 		return nil, err
 	}
 	if len(unsupported) > 0 {
-		return nil, &UnsupportedError{fmt.Errorf("%s; only F32, F16 and BF16 are supported: choose the original model, or save it in one of these", strings.Join(unsupported[:min(len(unsupported), maxFaults)], ", "))}
+		return nil, &UnsupportedError{fmt.Errorf("%s; only F32, F16 and BF16 are supported: choose the original model, or save it in one of these",
+			strings.Join(unsupported[:min(len(unsupported), maxFaults)], ", "))}
 	}
 	d.SourceDType = strings.Join(dtypes, ", ")
 	return infos, nil

@@ -39,22 +39,27 @@ func FuzzImportGGUF(f *testing.F) {
 // byteLevel, sentencePiece and unigram return vocabularies of 4 tokens.
 func byteLevel() []gguf.KV {
 	return []gguf.KV{
-		{Key: "tokenizer.ggml.model", Value: "gpt2"}, {Key: "tokenizer.ggml.pre", Value: "smollm"}, {Key: "tokenizer.ggml.tokens", Value: []string{"a", "b", "ab", "<e>"}},
-		{Key: "tokenizer.ggml.token_type", Value: []int32{1, 1, 1, 3}}, {Key: "tokenizer.ggml.merges", Value: []string{"a b"}}, {Key: "tokenizer.ggml.eos_token_id", Value: uint32(3)},
+		{Key: "tokenizer.ggml.model", Value: "gpt2"}, {Key: "tokenizer.ggml.pre", Value: "smollm"},
+		{Key: "tokenizer.ggml.tokens", Value: []string{"a", "b", "ab", "<e>"}},
+		{Key: "tokenizer.ggml.token_type", Value: []int32{1, 1, 1, 3}},
+		{Key: "tokenizer.ggml.merges", Value: []string{"a b"}}, {Key: "tokenizer.ggml.eos_token_id", Value: uint32(3)},
 	}
 }
 
 func sentencePiece() []gguf.KV {
 	return []gguf.KV{
-		{Key: "tokenizer.ggml.model", Value: "llama"}, {Key: "tokenizer.ggml.tokens", Value: []string{"<u>", "<s>", "▁", "▁▁"}}, {Key: "tokenizer.ggml.scores", Value: []float32{0, 0, -2, -1}},
+		{Key: "tokenizer.ggml.model", Value: "llama"}, {Key: "tokenizer.ggml.tokens", Value: []string{"<u>", "<s>", "▁", "▁▁"}},
+		{Key: "tokenizer.ggml.scores", Value: []float32{0, 0, -2, -1}},
 		{Key: "tokenizer.ggml.token_type", Value: []int32{2, 3, 1, 1}}, {Key: "tokenizer.ggml.bos_token_id", Value: uint32(1)},
 	}
 }
 
 func unigram() []gguf.KV {
 	return []gguf.KV{
-		{Key: "tokenizer.ggml.model", Value: "t5"}, {Key: "tokenizer.ggml.tokens", Value: []string{"<u>", "</s>", "▁", "▁a"}}, {Key: "tokenizer.ggml.scores", Value: []float32{0, 0, -2, -1}},
-		{Key: "tokenizer.ggml.token_type", Value: []int32{2, 3, 1, 1}}, {Key: "tokenizer.ggml.unknown_token_id", Value: uint32(0)}, {Key: "tokenizer.ggml.remove_extra_whitespaces", Value: true},
+		{Key: "tokenizer.ggml.model", Value: "t5"}, {Key: "tokenizer.ggml.tokens", Value: []string{"<u>", "</s>", "▁", "▁a"}},
+		{Key: "tokenizer.ggml.scores", Value: []float32{0, 0, -2, -1}},
+		{Key: "tokenizer.ggml.token_type", Value: []int32{2, 3, 1, 1}},
+		{Key: "tokenizer.ggml.unknown_token_id", Value: uint32(0)}, {Key: "tokenizer.ggml.remove_extra_whitespaces", Value: true},
 	}
 }
 
@@ -63,8 +68,10 @@ func unigram() []gguf.KV {
 func tinyGGUF(t testing.TB, vocab []gguf.KV, change ...func(kvs map[string]any, tensors map[string]*gguf.TensorInfo)) []byte {
 	t.Helper()
 	kvs := append([]gguf.KV{
-		{Key: "general.architecture", Value: "llama"}, {Key: "llama.block_count", Value: uint32(1)}, {Key: "llama.context_length", Value: uint32(8)}, {Key: "llama.embedding_length", Value: uint32(32)},
-		{Key: "llama.feed_forward_length", Value: uint32(32)}, {Key: "llama.attention.head_count", Value: uint32(2)}, {Key: "llama.attention.head_count_kv", Value: uint32(1)},
+		{Key: "general.architecture", Value: "llama"}, {Key: "llama.block_count", Value: uint32(1)},
+		{Key: "llama.context_length", Value: uint32(8)}, {Key: "llama.embedding_length", Value: uint32(32)},
+		{Key: "llama.feed_forward_length", Value: uint32(32)}, {Key: "llama.attention.head_count", Value: uint32(2)},
+		{Key: "llama.attention.head_count_kv", Value: uint32(1)},
 		{Key: "llama.attention.layer_norm_rms_epsilon", Value: float32(1e-5)},
 	}, vocab...)
 	var infos []gguf.TensorInfo
@@ -124,7 +131,8 @@ func tinyGGUF(t testing.TB, vocab []gguf.KV, change ...func(kvs map[string]any, 
 
 // The seeds of the fuzz test are valid models. Otherwise it would test only the first checks.
 func TestTheFuzzSeedsAreValidModels(t *testing.T) {
-	for want, vocab := range map[string][]gguf.KV{"SentencePiece BPE, 4 tokens": sentencePiece(), "SentencePiece Unigram, 4 tokens": unigram()} {
+	for want, vocab := range map[string][]gguf.KV{"SentencePiece BPE, 4 tokens": sentencePiece(),
+		"SentencePiece Unigram, 4 tokens": unigram()} {
 		path := filepath.Join(t.TempDir(), "x.gguf")
 		if err := os.WriteFile(path, tinyGGUF(t, vocab), 0o644); err != nil {
 			t.Fatal(err)

@@ -50,7 +50,10 @@ func TestGGUFRefusals(t *testing.T) {
 		"Q3_K, which is not supported": func(kvs map[string]any, tensors map[string]*gguf.TensorInfo) {
 			tensors["output.weight"] = &gguf.TensorInfo{Type: 11, Shape: []int{4, 256}}
 		},
-		"blk.0.ffn_up.weight is missing":          func(_ map[string]any, tensors map[string]*gguf.TensorInfo) { delete(tensors, "blk.0.ffn_up.weight") },
+		"blk.0.ffn_up.weight is missing": func(_ map[string]any,
+			tensors map[string]*gguf.TensorInfo) {
+			delete(tensors, "blk.0.ffn_up.weight")
+		},
 		`unsupported tokenizer.ggml.pre "tekken"`: set("tokenizer.ggml.pre", "tekken"),
 		`unsupported tokenizer.ggml.model "rwkv"`: set("tokenizer.ggml.model", "rwkv"),
 		"4 tokens, but 0 scores":                  set("tokenizer.ggml.model", "t5"),
@@ -137,7 +140,8 @@ func TestUnigramRefusals(t *testing.T) {
 		if err := os.WriteFile(path, tinyGGUF(t, unigram(), c), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := importer.Import(context.Background(), path, filepath.Join(t.TempDir(), "out"), importer.Options{}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := importer.Import(context.Background(), path, filepath.Join(t.TempDir(), "out"), importer.Options{}); err == nil ||
+			!strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}

@@ -41,7 +41,8 @@ func TestFolder(t *testing.T) {
 			var last, all int64
 			d, out := run(t, s.dir, importer.Options{Progress: func(done, total int64) { last, all = done, total }})
 			checkTensors(t, out, tensors)
-			if d.DType != dtype || d.SourceDType != dtype || d.Kind != "huggingface" || d.Architecture != "LlamaForCausalLM" || d.License != "apache-2.0" ||
+			if d.DType != dtype || d.SourceDType != dtype || d.Kind != "huggingface" ||
+				d.Architecture != "LlamaForCausalLM" || d.License != "apache-2.0" ||
 				d.Template != "chatml" || d.Context != 1024 || len(d.Warnings) != 0 || len(d.Notes) != 0 {
 				t.Errorf("%s: %+v", dtype, d)
 			}
@@ -55,7 +56,8 @@ func TestFolder(t *testing.T) {
 					t.Errorf("%+v: %v", f, err)
 				}
 			}
-			if want := []string{"LICENSE", "README.md", "config.json", "import.json", "model.safetensors", "tokenizer.json", "tokenizer_config.json"}; !slices.Equal(names, want) {
+			if want := []string{"LICENSE", "README.md", "config.json", "import.json",
+				"model.safetensors", "tokenizer.json", "tokenizer_config.json"}; !slices.Equal(names, want) {
 				t.Errorf("files %q, want %q", names, want)
 			}
 		}
@@ -66,8 +68,9 @@ func TestFolder(t *testing.T) {
 func families() map[string]map[string]any {
 	return map[string]map[string]any{
 		"MistralForCausalLM": {"architectures": []string{"MistralForCausalLM"}, "model_type": "mistral", "sliding_window": 256},
-		"Qwen2ForCausalLM":   {"architectures": []string{"Qwen2ForCausalLM"}, "model_type": "qwen2", "use_sliding_window": false, "sliding_window": 256},
-		"Qwen3ForCausalLM":   {"architectures": []string{"Qwen3ForCausalLM"}, "model_type": "qwen3", "head_dim": 48},
+		"Qwen2ForCausalLM": {"architectures": []string{"Qwen2ForCausalLM"},
+			"model_type": "qwen2", "use_sliding_window": false, "sliding_window": 256},
+		"Qwen3ForCausalLM": {"architectures": []string{"Qwen3ForCausalLM"}, "model_type": "qwen3", "head_dim": 48},
 		"Gemma3ForCausalLM": {"architectures": []string{"Gemma3ForCausalLM"}, "model_type": "gemma3_text", "hidden_act": nil,
 			"hidden_activation": "gelu_pytorch_tanh", "num_hidden_layers": 7, "sliding_window": 128, "rope_theta": 1e6,
 			"rope_local_base_freq": 1e4, "query_pre_attn_scalar": 32},
@@ -91,13 +94,15 @@ func TestFamilies(t *testing.T) {
 				continue
 			}
 			less := newSource(t, "smollm", change).save(slices.Delete(slices.Clone(tensors), i, i+1))
-			if _, err := importer.Import(context.Background(), less.dir, filepath.Join(t.TempDir(), "out"), importer.Options{}); err == nil || !strings.Contains(err.Error(), w.Name+" is missing") {
+			if _, err := importer.Import(context.Background(), less.dir, filepath.Join(t.TempDir(), "out"), importer.Options{}); err == nil ||
+				!strings.Contains(err.Error(), w.Name+" is missing") {
 				t.Fatalf("%s without %s: %v", name, w.Name, err)
 			}
 		}
 		more := newSource(t, "smollm", change)
 		more.save(append(slices.Clone(tensors), more.tensor("model.layers.0.self_attn.o_proj.bias", weights.F32, 64)))
-		if _, err := importer.Import(context.Background(), more.dir, filepath.Join(t.TempDir(), "out"), importer.Options{}); err == nil || !strings.Contains(err.Error(), "unexpected tensor model.layers.0.self_attn.o_proj.bias") {
+		if _, err := importer.Import(context.Background(), more.dir, filepath.Join(t.TempDir(), "out"), importer.Options{}); err == nil ||
+			!strings.Contains(err.Error(), "unexpected tensor model.layers.0.self_attn.o_proj.bias") {
 			t.Errorf("%s with an unexpected bias: %v", name, err)
 		}
 	}
@@ -166,16 +171,22 @@ func TestRefusals(t *testing.T) {
 		damage      func(*source)
 		unsupported bool
 	}{
-		"Phi3ForCausalLM":                  {change: map[string]any{"architectures": []string{"Phi3ForCausalLM"}}, unsupported: true},
-		"(for Gemma 3, a text-only model)": {change: map[string]any{"architectures": []string{"Gemma3ForConditionalGeneration"}}, unsupported: true},
+		"Phi3ForCausalLM": {change: map[string]any{"architectures": []string{"Phi3ForCausalLM"}}, unsupported: true},
+		"(for Gemma 3, a text-only model)": {change: map[string]any{"architectures": []string{"Gemma3ForConditionalGeneration"}},
+			unsupported: true},
 		"use_sliding_window": {change: map[string]any{"architectures": []string{"Qwen2ForCausalLM"}, "use_sliding_window": true,
 			"sliding_window": 16, "max_window_layers": 0}, unsupported: true},
-		"attention_bias":                            {change: map[string]any{"attention_bias": true}, unsupported: true},
-		"quantization_config":                       {change: map[string]any{"quantization_config": map[string]any{"bits": 4}}, unsupported: true},
-		`rope_scaling "yarn"`:                       {change: map[string]any{"rope_scaling": map[string]any{"rope_type": "yarn", "factor": 4.0}}, unsupported: true},
-		"no config.json":                            {damage: func(s *source) { os.Remove(filepath.Join(s.dir, "config.json")) }},
-		"neither tokenizer.json nor":                {damage: func(s *source) { os.Remove(filepath.Join(s.dir, "tokenizer.json")) }},
-		"tokenizer.model: sentencepiece: no pieces": {damage: func(s *source) { os.Remove(filepath.Join(s.dir, "tokenizer.json")); s.write("tokenizer.model", nil) }, unsupported: true},
+		"attention_bias": {change: map[string]any{"attention_bias": true}, unsupported: true},
+		"quantization_config": {change: map[string]any{"quantization_config": map[string]any{"bits": 4}},
+			unsupported: true},
+		`rope_scaling "yarn"`: {change: map[string]any{"rope_scaling": map[string]any{"rope_type": "yarn", "factor": 4.0}},
+			unsupported: true},
+		"no config.json":             {damage: func(s *source) { os.Remove(filepath.Join(s.dir, "config.json")) }},
+		"neither tokenizer.json nor": {damage: func(s *source) { os.Remove(filepath.Join(s.dir, "tokenizer.json")) }},
+		"tokenizer.model: sentencepiece: no pieces": {damage: func(s *source) {
+			os.Remove(filepath.Join(s.dir, "tokenizer.json"))
+			s.write("tokenizer.model", nil)
+		}, unsupported: true},
 		"are a pickle file": {damage: func(s *source) {
 			os.Remove(filepath.Join(s.dir, weights.SingleName))
 			s.write("pytorch_model.bin", nil)
@@ -247,7 +258,8 @@ func TestAFolderThatIsNotEmptyIsRefused(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(out, "mine"), []byte("x"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := importer.Import(context.Background(), s.dir, out, importer.Options{}); err == nil || !strings.Contains(err.Error(), "not empty") {
+	if _, err := importer.Import(context.Background(), s.dir, out, importer.Options{}); err == nil ||
+		!strings.Contains(err.Error(), "not empty") {
 		t.Errorf("got %v", err)
 	}
 	if data, err := os.ReadFile(filepath.Join(out, "mine")); err != nil || string(data) != "x" {
@@ -292,7 +304,8 @@ func TestUnusableChatTemplatesGiveAWarning(t *testing.T) {
 
 // A model exported as GGUF and imported again is the same: weights, config, token ids, template.
 func TestGGUFRoundTrip(t *testing.T) {
-	llama3 := map[string]any{"rope_type": "llama3", "factor": 8.0, "low_freq_factor": 1.0, "high_freq_factor": 4.0, "original_max_position_embeddings": 64}
+	llama3 := map[string]any{"rope_type": "llama3", "factor": 8.0, "low_freq_factor": 1.0,
+		"high_freq_factor": 4.0, "original_max_position_embeddings": 64}
 	for _, c := range []struct {
 		kind, tokenizer, dtype string
 		change                 map[string]any
@@ -302,7 +315,8 @@ func TestGGUFRoundTrip(t *testing.T) {
 		{"BF16", "qwen2", weights.BF16, map[string]any{"tie_word_embeddings": false}},
 		{"F16", "llama2", weights.F16, map[string]any{"bos_token_id": 1}},
 		{"F32", "llama3", weights.F32, map[string]any{"rope_scaling": llama3, "rope_theta": 500000.0}},
-		{"F32", "smollm", weights.F32, map[string]any{"rope_scaling": map[string]any{"rope_type": "linear", "factor": 2.5}, "num_key_value_heads": 4}},
+		{"F32", "smollm", weights.F32,
+			map[string]any{"rope_scaling": map[string]any{"rope_type": "linear", "factor": 2.5}, "num_key_value_heads": 4}},
 		{"F32", "smollm", weights.F32, families()["Qwen2ForCausalLM"]},
 		{"F16", "smollm", weights.F16, families()["Qwen3ForCausalLM"]},
 		{"BF16", "smollm", weights.BF16, families()["Gemma3ForCausalLM"]},

@@ -49,7 +49,8 @@ func brokenFolders() map[string]broken {
 		}
 	}
 	return map[string]broken{
-		"another architecture": {"unsupported architectures [Phi3ForCausalLM] in config.json", "choose a model with one of LlamaForCausalLM, MistralForCausalLM",
+		"another architecture": {"unsupported architectures [Phi3ForCausalLM] in config.json",
+			"choose a model with one of LlamaForCausalLM, MistralForCausalLM",
 			rewrite("config.json", "LlamaForCausalLM", "Phi3ForCausalLM"), true},
 		"unsupported setting": {"config.json uses attention_bias, which is not supported for LlamaForCausalLM", "choose another model",
 			rewrite("config.json", `"bos_token_id"`, `"attention_bias":true,"bos_token_id"`), true},
@@ -59,13 +60,24 @@ func brokenFolders() map[string]broken {
 			rewrite("config.json", `"bos_token_id"`, `"quantization":{"bits":4},"bos_token_id"`), true},
 		"string instead of number": {"config.json: line 1: hidden_size is a string, want an integer", "correct the file or fetch it again",
 			rewrite("config.json", `"hidden_size":64`, `"hidden_size":"64"`), true},
-		"invalid JSON":               {"config.json: line 1: invalid JSON", "correct the file or fetch it again", func(s *source) { s.write("config.json", []byte("<html>")) }, true},
-		"config is a pointer":        {"config.json: this is a Git LFS pointer", "git lfs pull", func(s *source) { s.write("config.json", []byte(lfsPointer)) }, true},
-		"tokenizer is a pointer":     {"tokenizer.json: this is a Git LFS pointer", "git lfs pull", func(s *source) { s.write("tokenizer.json", []byte(lfsPointer)) }, true},
-		"WordPiece":                  {`tokenizer.json: tokenizer: model "WordPiece" is not supported`, "choose another model", rewrite("tokenizer.json", `"type":"BPE"`, `"type":"WordPiece"`), true},
-		"invalid tokenizer JSON":     {"tokenizer.json: tokenizer: line 1: invalid JSON", "correct the file or fetch it again", func(s *source) { s.write("tokenizer.json", []byte("{]")) }, true},
-		"no tokenizer":               {"neither tokenizer.json nor tokenizer.model", "fetch or copy the tokenizer too", func(s *source) { _ = os.Remove(filepath.Join(s.dir, "tokenizer.json")) }, true},
-		"tokenizer of another model": {"the model's embedding has only 20 rows", "fetch or copy both from the same place", func(s *source) { s.config["vocab_size"] = 20; s.writeJSON("config.json", s.config) }, true},
+		"invalid JSON": {"config.json: line 1: invalid JSON",
+			"correct the file or fetch it again", func(s *source) { s.write("config.json", []byte("<html>")) }, true},
+		"config is a pointer": {"config.json: this is a Git LFS pointer",
+			"git lfs pull", func(s *source) { s.write("config.json", []byte(lfsPointer)) }, true},
+		"tokenizer is a pointer": {"tokenizer.json: this is a Git LFS pointer", "git lfs pull", func(s *source) {
+			s.write("tokenizer.json", []byte(lfsPointer))
+		}, true},
+		"WordPiece": {`tokenizer.json: tokenizer: model "WordPiece" is not supported`,
+			"choose another model", rewrite("tokenizer.json", `"type":"BPE"`, `"type":"WordPiece"`), true},
+		"invalid tokenizer JSON": {"tokenizer.json: tokenizer: line 1: invalid JSON",
+			"correct the file or fetch it again", func(s *source) { s.write("tokenizer.json", []byte("{]")) }, true},
+		"no tokenizer": {"neither tokenizer.json nor tokenizer.model", "fetch or copy the tokenizer too", func(s *source) {
+			_ = os.Remove(filepath.Join(s.dir, "tokenizer.json"))
+		}, true},
+		"tokenizer of another model": {"the model's embedding has only 20 rows", "fetch or copy both from the same place", func(s *source) {
+			s.config["vocab_size"] = 20
+			s.writeJSON("config.json", s.config)
+		}, true},
 		"adapter of a hub model": {"is a PEFT adapter, not a whole model", "tunemesh model pull hf:org/base", func(s *source) {
 			only("adapter_model.safetensors")(s)
 			s.write("adapter_config.json", []byte(`{"base_model_name_or_path":"org/base"}`))
@@ -75,7 +87,8 @@ func brokenFolders() map[string]broken {
 			s.write("adapter_config.json", []byte(`{"base_model_name_or_path":"./base"}`))
 		}, true},
 		"only a GGUF file": {"no config.json, but m.gguf", "give that file instead of the folder", only("m.gguf", "README.md"), true},
-		"no model":         {"no config.json, so it is not a Hugging Face model", "give the folder that contains this file", only("README.md"), true},
+		"no model": {"no config.json, so it is not a Hugging Face model",
+			"give the folder that contains this file", only("README.md"), true},
 		"parent folder": {"no config.json, but its subfolder snapshots/abc has one", "give that folder", func(s *source) {
 			only()(s)
 			if err := os.MkdirAll(filepath.Join(s.dir, "snapshots", "abc"), 0o755); err != nil {
@@ -96,14 +109,21 @@ func brokenFolders() map[string]broken {
 				s.t.Fatal(err)
 			}
 		}, false},
-		"no weights":                  {"neither model.safetensors nor model.safetensors.index.json", "fetch or copy the weights too", func(s *source) { _ = os.Remove(filepath.Join(s.dir, weights.SingleName)) }, false},
-		"weights are a pointer":       {"weights: model.safetensors: this is a Git LFS pointer, not the file itself", "git lfs pull", func(s *source) { s.write(weights.SingleName, []byte(lfsPointer)) }, false},
-		"weights are cut off":         {"weights: model.safetensors: tensor", "the file is damaged or incomplete: fetch or copy it again", func(s *source) { _ = os.Truncate(filepath.Join(s.dir, weights.SingleName), 9000) }, false},
-		"missing tensor in the index": {"tensor model.norm.weight is missing", "fetch the model again, or choose another one", func(s *source) { shards(s); rewrite(weights.IndexName, "model.norm.weight", "lm_head.weight")(s) }, true},
-		"unexpected tensor in the index": {"unexpected tensor model.layers.0.self_attn.q_proj.bias for LlamaForCausalLM", "choose another one", func(s *source) {
+		"no weights": {"neither model.safetensors nor model.safetensors.index.json",
+			"fetch or copy the weights too", func(s *source) { _ = os.Remove(filepath.Join(s.dir, weights.SingleName)) }, false},
+		"weights are a pointer": {"weights: model.safetensors: this is a Git LFS pointer, not the file itself",
+			"git lfs pull", func(s *source) { s.write(weights.SingleName, []byte(lfsPointer)) }, false},
+		"weights are cut off": {"weights: model.safetensors: tensor", "the file is damaged or incomplete: fetch or copy it again",
+			func(s *source) { _ = os.Truncate(filepath.Join(s.dir, weights.SingleName), 9000) }, false},
+		"missing tensor in the index": {"tensor model.norm.weight is missing", "fetch the model again, or choose another one", func(s *source) {
 			shards(s)
-			rewrite(weights.IndexName, `{"weight_map":{`, `{"weight_map":{"model.layers.0.self_attn.q_proj.bias":"model-00001-of-00002.safetensors",`)(s)
+			rewrite(weights.IndexName, "model.norm.weight", "lm_head.weight")(s)
 		}, true},
+		"unexpected tensor in the index": {"unexpected tensor model.layers.0.self_attn.q_proj.bias for LlamaForCausalLM",
+			"choose another one", func(s *source) {
+				shards(s)
+				rewrite(weights.IndexName, `{"weight_map":{`, `{"weight_map":{"model.layers.0.self_attn.q_proj.bias":"model-00001-of-00002.safetensors",`)(s)
+			}, true},
 	}
 }
 
@@ -138,7 +158,8 @@ func TestRefusalsNameTheProblemTheFileAndAHint(t *testing.T) {
 					t.Errorf("%s: %s: %v, want %q", label, call, err, want)
 				}
 			}
-			if strings.Contains(text, s.dir) || strings.Contains(text, out) || strings.Contains(text, "Go ") || strings.Contains(text, "peft for this") {
+			if strings.Contains(text, s.dir) || strings.Contains(text, out) ||
+				strings.Contains(text, "Go ") || strings.Contains(text, "peft for this") {
 				t.Errorf("%s: %s: %v", label, call, err)
 			}
 			if call == "Import" && !strings.HasPrefix(text, "import hf:org/name: ") {

@@ -96,7 +96,8 @@ func convertTokenizer(dir string) (tokenizerFiles, error) {
 		if err != nil {
 			return out, fmt.Errorf("%s: added_tokens_decoder: invalid token id %q; correct the file or fetch it again", tokenizerConfigName, id)
 		}
-		o.Added = append(o.Added, tokenizer.AddedToken{ID: int32(n), Content: a.Content, SingleWord: a.SingleWord, LStrip: a.LStrip, RStrip: a.RStrip, Normalized: a.Normalized, Special: a.Special})
+		o.Added = append(o.Added, tokenizer.AddedToken{ID: int32(n), Content: a.Content,
+			SingleWord: a.SingleWord, LStrip: a.LStrip, RStrip: a.RStrip, Normalized: a.Normalized, Special: a.Special})
 	}
 	if o.Added, err = addedTokens(filepath.Join(dir, "added_tokens.json"), o.Added); err != nil {
 		return out, err
@@ -137,7 +138,8 @@ func addedTokens(path string, have []tokenizer.AddedToken) ([]tokenizer.AddedTok
 
 // specialTokens returns a tokenizer_config.json with the special tokens of a tokenizer.model.
 func specialTokens(m *sentencepiece.Model) ([]byte, error) {
-	c := map[string]any{"tokenizer_class": "PreTrainedTokenizerFast", "clean_up_tokenization_spaces": false, "add_bos_token": m.BOS >= 0, "add_eos_token": false}
+	c := map[string]any{"tokenizer_class": "PreTrainedTokenizerFast",
+		"clean_up_tokenization_spaces": false, "add_bos_token": m.BOS >= 0, "add_eos_token": false}
 	for name, id := range map[string]int32{"bos_token": m.BOS, "eos_token": m.EOS, "unk_token": m.Unk, "pad_token": m.Pad} {
 		if id >= 0 {
 			c[name] = m.Pieces[id].Text

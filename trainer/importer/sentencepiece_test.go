@@ -19,7 +19,8 @@ import (
 // The import converts tokenizer.model to tokenizer.json, with the settings and added tokens from
 // the other files.
 func TestATokenizerModelIsConvertedToTokenizerJSON(t *testing.T) {
-	for kind, want := range map[string]string{"bpe": "SentencePiece BPE, ", "bpe-no-prefix": "SentencePiece BPE, ", "unigram-bytes": "SentencePiece Unigram, "} {
+	for kind, want := range map[string]string{"bpe": "SentencePiece BPE, ",
+		"bpe-no-prefix": "SentencePiece BPE, ", "unigram-bytes": "SentencePiece Unigram, "} {
 		s := newSource(t, "smollm", map[string]any{"vocab_size": 1000})
 		s.save(s.tensors(weights.BF16))
 		if err := os.Remove(filepath.Join(s.dir, "tokenizer.json")); err != nil {

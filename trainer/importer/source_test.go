@@ -55,7 +55,8 @@ func newSource(t *testing.T, kind string, changes map[string]any) *source {
 	s.config = map[string]any{
 		"architectures": []string{"LlamaForCausalLM"}, "model_type": "llama", "hidden_act": "silu", "hidden_size": 64, "intermediate_size": 96,
 		"num_hidden_layers": 2, "num_attention_heads": 4, "num_key_value_heads": 2, "head_dim": 32, "vocab_size": tok.VocabSize() + 3,
-		"max_position_embeddings": 1024, "rms_norm_eps": 1e-5, "rope_theta": 10000.0, "tie_word_embeddings": true, "bos_token_id": 0, "eos_token_id": ends,
+		"max_position_embeddings": 1024, "rms_norm_eps": 1e-5, "rope_theta": 10000.0,
+		"tie_word_embeddings": true, "bos_token_id": 0, "eos_token_id": ends,
 	}
 	maps.Copy(s.config, changes)
 	s.write("tokenizer.json", raw)

@@ -80,7 +80,8 @@ func TestAQuestionCannotEndItsTurn(t *testing.T) {
 		return n
 	}
 	const end = "<|im_end|>"
-	if got, want := room("a")-room("a"+end), len(l.Tokenizer.Encode(end[:1], false))+len(l.Tokenizer.Encode(end[1:], false)); got != want || want < 3 {
+	if got, want := room("a")-room("a"+end),
+		len(l.Tokenizer.Encode(end[:1], false))+len(l.Tokenizer.Encode(end[1:], false)); got != want || want < 3 {
 		t.Errorf("%s in a question takes %d tokens, want %d", end, got, want)
 	}
 }

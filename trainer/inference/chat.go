@@ -107,7 +107,8 @@ func (c *chatServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (c *chatServer) answer(w http.ResponseWriter, r *http.Request, s *Server, in chatRequest) {
-	request := &inferencepb.GenerateRequest{MaxTokens: max(in.MaxTokens, in.MaxCompletionTokens), Temperature: in.Temperature, TopP: in.TopP, Seed: in.Seed}
+	request := &inferencepb.GenerateRequest{MaxTokens: max(in.MaxTokens, in.MaxCompletionTokens),
+		Temperature: in.Temperature, TopP: in.TopP, Seed: in.Seed}
 	for _, m := range in.Messages {
 		request.Messages = append(request.Messages, &inferencepb.Message{Role: m.Role, Content: m.Content})
 	}

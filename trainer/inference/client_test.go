@@ -53,16 +53,19 @@ func TestInvalidRequestsAreRefused(t *testing.T) {
 		"megabytes":        {&inferencepb.GenerateRequest{Prompt: strings.Repeat("a", 4<<20)}, "prompt", "want at most 4194304"},
 		"nothing":          {&inferencepb.GenerateRequest{}, "", "the prompt is empty"},
 		"bad role":         {&inferencepb.GenerateRequest{Messages: []*inferencepb.Message{{Role: "robot", Content: "b"}}}, "", "robot"},
-		"too long":         {&inferencepb.GenerateRequest{Prompt: strings.Repeat("zq", 300)}, "", "has only 160, including the answer: shorten the prompt by at least 441 tokens"},
+		"too long": {&inferencepb.GenerateRequest{Prompt: strings.Repeat("zq", 300)},
+			"", "has only 160, including the answer: shorten the prompt by at least 441 tokens"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			noText := func(string) { t.Error("got text") }
 			if c.field != "" {
 				var fault contract.FieldError
-				if _, err := offline.Generate(t.Context(), c.in, noText); !errors.As(err, &fault) || fault.Field != c.field || !strings.Contains(fault.Message, c.want) {
+				if _, err := offline.Generate(t.Context(), c.in, noText); !errors.As(err, &fault) ||
+					fault.Field != c.field || !strings.Contains(fault.Message, c.want) {
 					t.Errorf("the client returned %v, want %s %s", err, c.field, c.want)
 				}
-			} else if _, err := client.Generate(t.Context(), c.in, noText); !errors.Is(err, inference.ErrInvalid) || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "rpc error") {
+			} else if _, err := client.Generate(t.Context(), c.in, noText); !errors.Is(err, inference.ErrInvalid) ||
+				!strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "rpc error") {
 				t.Errorf("the client returned %v, want %s", err, c.want)
 			}
 			if strings.HasPrefix(name, "bytes") || name == "megabytes" {
@@ -158,20 +161,24 @@ func TestTheModelIsDescribed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if info.GetName() != "tiny" || info.GetParameters() < 1000 || int(info.GetContextLength()) != l.Network.Config().MaxPositions || info.GetArchitecture() != "LlamaForCausalLM" {
+		if info.GetName() != "tiny" || info.GetParameters() < 1000 ||
+			int(info.GetContextLength()) != l.Network.Config().MaxPositions || info.GetArchitecture() != "LlamaForCausalLM" {
 			t.Errorf("%v", info)
 		}
-		if info.GetPrecision() != c.precision || info.GetWeightBytes() != choice.WeightBytes || info.GetRequestBytes() != choice.RequestBytes || choice.WeightBytes == 0 || choice.RequestBytes == 0 {
+		if info.GetPrecision() != c.precision || info.GetWeightBytes() != choice.WeightBytes ||
+			info.GetRequestBytes() != choice.RequestBytes || choice.WeightBytes == 0 || choice.RequestBytes == 0 {
 			t.Errorf("%s: %v, choice was %+v", c.precision, info, choice)
 		}
 		a := info.GetAdapter()
 		if tuned := c.f.Adapter != ""; info.GetTuned() != tuned || (a != nil) != tuned {
 			t.Errorf("tuned %v, adapter %v", info.GetTuned(), a)
 		}
-		if a != nil && (a.GetRank() != 4 || a.GetAlpha() != 8 || len(a.GetTargetModules()) == 0 || a.GetParameters() < 100 || a.GetBytes() != 4*a.GetParameters() || a.GetBaseModel() == "") {
+		if a != nil && (a.GetRank() != 4 || a.GetAlpha() != 8 || len(a.GetTargetModules()) == 0 ||
+			a.GetParameters() < 100 || a.GetBytes() != 4*a.GetParameters() || a.GetBaseModel() == "") {
 			t.Errorf("adapter %v", a)
 		}
-		if got, f := text(t, dial(t, addr), &inferencepb.GenerateRequest{Prompt: "my printer", MaxTokens: 4}); f.GetCompletionTokens() == 0 && got == "" && f.GetReason() != "stop" {
+		if got, f := text(t, dial(t, addr), &inferencepb.GenerateRequest{Prompt: "my printer", MaxTokens: 4}); f.GetCompletionTokens() == 0 &&
+			got == "" && f.GetReason() != "stop" {
 			t.Errorf("%q, %v", got, f)
 		}
 	}

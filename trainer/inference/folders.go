@@ -44,7 +44,8 @@ func checkModel(what, dir string) error {
 	case has(dir, modelConfig):
 		return nil
 	case has(dir, adapter.ConfigName):
-		return misplaced("set --adapter to this folder, and --model to the base model that it was trained on", "the %s %s is an adapter, which needs its base model", what, dir)
+		return misplaced("set --adapter to this folder, and --model to the base model that it was trained on",
+			"the %s %s is an adapter, which needs its base model", what, dir)
 	}
 	if sub := subfolderWith(dir, modelConfig); sub != "" {
 		return misplaced("did you mean "+sub+"?", "the %s %s has no %s", what, dir, modelConfig)

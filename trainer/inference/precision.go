@@ -30,7 +30,8 @@ type PrecisionChoice struct {
 
 // String returns the line that users see.
 func (c PrecisionChoice) String() string {
-	return fmt.Sprintf("precision is %s: %s; the weights take %s, each request up to %s", c.Name, c.Reason, human.Memory(c.WeightBytes), human.Memory(c.RequestBytes))
+	return fmt.Sprintf("precision is %s: %s; the weights take %s, each request up to %s",
+		c.Name, c.Reason, human.Memory(c.WeightBytes), human.Memory(c.RequestBytes))
 }
 
 const (
@@ -53,7 +54,8 @@ func ChoosePrecision(f tuned.Files, precision string, concurrent int, free int64
 	}
 	if precision != "auto" {
 		if _, ok := precisions[precision]; !ok {
-			return PrecisionChoice{}, fmt.Errorf("inference: unknown precision %q: choose one of %s", precision, strings.Join(contract.ServedPrecisions, ", "))
+			return PrecisionChoice{},
+				fmt.Errorf("inference: unknown precision %q: choose one of %s", precision, strings.Join(contract.ServedPrecisions, ", "))
 		}
 		return as(precision, "as requested")
 	}

@@ -31,15 +31,18 @@ func TestAutoFollowsTheFreeMemory(t *testing.T) {
 		t.Errorf("weights take %d as stored, %d in f32, %d in bf16, %d in 8 bits", stored, f32, bf16, q8)
 	}
 	rest := 2*choose("stored", 1).RequestBytes + 64<<20 // the context is shorter than 2,048 tokens
-	for free, want := range map[int64]string{0: "stored", 1 << 40: "stored", rest + stored: "stored", rest + stored - 1: "bf16", rest + bf16 - 1: "q8"} {
+	for free, want := range map[int64]string{0: "stored", 1 << 40: "stored",
+		rest + stored: "stored", rest + stored - 1: "bf16", rest + bf16 - 1: "q8"} {
 		s := choose("auto", free)
-		if s.Name != want || s.Reason == "" || !strings.HasPrefix(s.String(), "precision is "+want+": ") || !strings.Contains(s.String(), "the weights take ") {
+		if s.Name != want || s.Reason == "" || !strings.HasPrefix(s.String(), "precision is "+want+": ") ||
+			!strings.Contains(s.String(), "the weights take ") {
 			t.Errorf("%d bytes free: %s", free, s)
 		}
 	}
 	_, err := inference.ChoosePrecision(files, "auto", 2, rest)
 	var fault *contract.Error
-	if !errors.As(err, &fault) || fault.Class != contract.ClassResources || fault.Field != "inference.precision" || !strings.Contains(fault.Message, "even in 8 bits") {
+	if !errors.As(err, &fault) || fault.Class != contract.ClassResources ||
+		fault.Field != "inference.precision" || !strings.Contains(fault.Message, "even in 8 bits") {
 		t.Errorf("no memory: %v", err)
 	}
 	if _, err := inference.ChoosePrecision(files, "q3", 2, 1); err == nil || !strings.Contains(err.Error(), "auto, stored, f32, bf16, q8") {

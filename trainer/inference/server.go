@@ -127,7 +127,8 @@ func (s *Server) Answer(ctx context.Context, in *inferencepb.GenerateRequest, pi
 	return finish, nil
 }
 
-func (s *Server) generate(ctx context.Context, in *inferencepb.GenerateRequest, send func(piece string) error) (_ *inferencepb.Finish, err error) {
+func (s *Server) generate(ctx context.Context, in *inferencepb.GenerateRequest,
+	send func(piece string) error) (_ *inferencepb.Finish, err error) {
 	defer tokenizer.Recover(&err)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the computation if a stop string ends the text
@@ -238,7 +239,8 @@ func (t *timing) finish(reason string) *inferencepb.Finish {
 	if t.tokens == 0 {
 		return f
 	}
-	f.QueueSeconds, f.PromptSeconds, f.DecodeSeconds = t.began.Sub(t.received).Seconds(), t.first.Sub(t.began).Seconds(), t.last.Sub(t.first).Seconds()
+	f.QueueSeconds, f.PromptSeconds, f.DecodeSeconds = t.began.Sub(t.received).Seconds(),
+		t.first.Sub(t.began).Seconds(), t.last.Sub(t.first).Seconds()
 	if t.tokens > 1 && f.DecodeSeconds > 0 {
 		f.TokensPerSecond = float64(t.tokens-1) / f.DecodeSeconds
 	}

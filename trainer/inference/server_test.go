@@ -102,7 +102,8 @@ func TestTemperature0GivesTheTokensOfGreedyDecoding(t *testing.T) {
 	if !strings.HasPrefix(l.Tokenizer.Decode(want, true), strings.TrimRight(got, "\uFFFD")) || got == "" {
 		t.Errorf("got %q, want %q", got, l.Tokenizer.Decode(want, true))
 	}
-	if f.PromptTokens != int32(len(prompt)) || f.CompletionTokens == 0 || f.CompletionTokens > 20 || f.Reason != "length" && f.Reason != "stop" {
+	if f.PromptTokens != int32(len(prompt)) || f.CompletionTokens == 0 ||
+		f.CompletionTokens > 20 || f.Reason != "length" && f.Reason != "stop" {
 		t.Errorf("finish %v", f)
 	}
 }
@@ -167,7 +168,8 @@ func TestTooManyRequestsAreRefused(t *testing.T) {
 	// The service still works after clients have disconnected, which it notices with a short delay.
 	for {
 		var answer strings.Builder
-		_, err := c.Generate(t.Context(), &inferencepb.GenerateRequest{Prompt: "my printer", MaxTokens: 4}, func(piece string) { answer.WriteString(piece) })
+		_, err := c.Generate(t.Context(), &inferencepb.GenerateRequest{Prompt: "my printer", MaxTokens: 4},
+			func(piece string) { answer.WriteString(piece) })
 		if status.Code(err) == codes.ResourceExhausted && time.Now().Before(deadline) {
 			time.Sleep(time.Millisecond)
 			continue
@@ -186,7 +188,8 @@ func TestStopEndsRequestsInProgress(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() {
 		for {
-			_, err := c.Generate(context.Background(), &inferencepb.GenerateRequest{Prompt: "a", MaxTokens: 400, Temperature: 1}, func(string) { once() })
+			_, err := c.Generate(context.Background(),
+				&inferencepb.GenerateRequest{Prompt: "a", MaxTokens: 400, Temperature: 1}, func(string) { once() })
 			if err != nil {
 				ended <- err
 				return

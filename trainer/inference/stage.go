@@ -78,7 +78,8 @@ func loadAll(all []namedFiles, config contract.Config, reserved int64, emit *con
 		if err != nil {
 			return models, err
 		}
-		emit.Info("inference."+choice.String(), map[string]any{"field": "inference.precision", "value": choice.Name, "weight_bytes": choice.WeightBytes, "request_bytes": choice.RequestBytes})
+		emit.Info("inference."+choice.String(), map[string]any{"field": "inference.precision",
+			"value": choice.Name, "weight_bytes": choice.WeightBytes, "request_bytes": choice.RequestBytes})
 		l, err := Load(m.name, m.files, config.Template, choice)
 		if err != nil {
 			return models, err
@@ -92,7 +93,8 @@ func loadAll(all []namedFiles, config contract.Config, reserved int64, emit *con
 }
 
 // serveAll serves the models to the agent, and the first one over gRPC unless listener is nil.
-func serveAll(ctx context.Context, in contract.Input, config contract.Config, models []*Loaded, listener net.Listener, emit *contract.Emitter) error {
+func serveAll(ctx context.Context, in contract.Input, config contract.Config,
+	models []*Loaded, listener net.Listener, emit *contract.Emitter) error {
 	var servers []*Server
 	for _, l := range models {
 		servers = append(servers, NewServer(l, Limits{Concurrent: config.Inference.Concurrent}))

@@ -198,12 +198,16 @@ func kindsOf(c contract.TrainingConfig, s Shape, m Machine, d Data) [][]change {
 	if c.Method != "full" && current != "auto" && current != "" {
 		for _, p := range []string{"bf16", "int8", "int4"} {
 			if size(p) < size(current) {
-				precision = append(precision, change{set("training.base_precision", p), func(c *contract.TrainingConfig, _ *Data) { c.BasePrecision = p }})
+				precision = append(precision,
+					change{set("training.base_precision", p), func(c *contract.TrainingConfig, _ *Data) { c.BasePrecision = p }})
 			}
 		}
 	}
 	if c.Method == "full" {
-		method = append(method, change{set("training.method", "lora"), func(c *contract.TrainingConfig, _ *Data) { c.Method = "lora"; c.BasePrecision = "auto" }})
+		method = append(method, change{set("training.method", "lora"), func(c *contract.TrainingConfig, _ *Data) {
+			c.Method = "lora"
+			c.BasePrecision = "auto"
+		}})
 	} else {
 		for r := c.Rank / 2; r >= 4; r /= 2 {
 			rank = append(rank, change{set("training.rank", r), func(c *contract.TrainingConfig, _ *Data) { c.Rank = r }})

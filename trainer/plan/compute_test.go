@@ -23,7 +23,8 @@ func TestHowComputeIsChosen(t *testing.T) {
 	}{
 		{"left open", ``, smol, with, "f32", "bf16", "two thirds of the time"},
 		{"configured", `"compute":"bf16"`, smol, with, "bf16", "bf16", ""},
-		{"configured on a slow processor", `"compute":"bf16"`, smol, without, "bf16", "bf16", "slower than f32, but gives the same bits as on processors that have it"},
+		{"configured on a slow processor", `"compute":"bf16"`, smol, without, "bf16",
+			"bf16", "slower than f32, but gives the same bits as on processors that have it"},
 		{"configured on another architecture", `"compute":"bf16"`, smol, neither, "bf16", "bf16", "the last bits of results differ"},
 		{"configured, with a base that auto keeps in f32", `"compute":"bf16"`, f16, with, "bf16", "bf16", ""},
 		{"asked for, but the base is in codes", `"compute":"bf16","base_precision":"int8"`, smol, with, "f32", "int8", "int8"},

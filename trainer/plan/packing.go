@@ -129,7 +129,8 @@ func packingReason(c contract.TrainingConfig, configured bool, m Machine, d Data
 	if m.Torch != nil {
 		padding = " including padding"
 	}
-	text := fmt.Sprintf("each step has %d samples of %.0f tokens on average and %d at most; packing them%s takes about %s", samples, d.mean(), d.longest(), padding, human.Plural(count, "micro-batch"))
+	text := fmt.Sprintf("each step has %d samples of %.0f tokens on average and %d at most; packing them%s takes about %s",
+		samples, d.mean(), d.longest(), padding, human.Plural(count, "micro-batch"))
 	switch {
 	case !configured:
 		return text + ", while 8 of the longest samples at once would not fit in memory"

@@ -87,8 +87,10 @@ func TestShortSamplesArePackedWhereTheLongestWouldNotFitAtOnce(t *testing.T) {
 		{"all fits", ``, 32, mixed(), 8, 0, ``, ""},
 		{"little memory", ``, 3, mixed(), 8, 1600, `^each step has 8 samples of 120 tokens on average and 1600 at most; packing them takes about 1 micro-batch, while 8 of the longest samples at once would not fit in memory$`, ""},
 		{"little memory, equal lengths", ``, 3, slices.Repeat([]int{1600}, 40), 1, 0, ``, ""},
-		{"configured", `"batch_size":1,"gradient_accumulation":32,"packing_tokens":2048`, 8, mixed(), 1, 2048, `32 samples.*about 2 micro-batches instead of 32$`, ""},
-		{"configured without benefit", `"batch_size":16,"packing_tokens":512`, 0, mixed(), 16, 512, `about 4 micro-batches and saves nothing: without it there are 1$`, ""},
+		{"configured", `"batch_size":1,"gradient_accumulation":32,"packing_tokens":2048`,
+			8, mixed(), 1, 2048, `32 samples.*about 2 micro-batches instead of 32$`, ""},
+		{"configured without benefit", `"batch_size":16,"packing_tokens":512`, 0, mixed(),
+			16, 512, `about 4 micro-batches and saves nothing: without it there are 1$`, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			out, err := plan.ChooseSettings(training(c.config), smol, machine(c.memory), plan.Data{Lengths: c.lengths})

@@ -84,7 +84,8 @@ func TestAutoFollowsTheMemory(t *testing.T) {
 			}
 			tr := out.Training
 			if tr.BatchSize != c.batch || tr.BasePrecision != c.precision || out.Recompute != c.recompute {
-				t.Errorf("batch %d, %s, recompute %v at %s; want %d, %s, %v", tr.BatchSize, tr.BasePrecision, out.Recompute, human.Memory(out.Estimate.Total()), c.batch, c.precision, c.recompute)
+				t.Errorf("batch %d, %s, recompute %v at %s; want %d, %s, %v",
+					tr.BatchSize, tr.BasePrecision, out.Recompute, human.Memory(out.Estimate.Total()), c.batch, c.precision, c.recompute)
 			}
 			if c.config == "" && tr.BatchSize*tr.GradientAccum != 8 {
 				t.Errorf("a step has %d samples, want 8 on every machine", tr.BatchSize*tr.GradientAccum)
@@ -121,7 +122,8 @@ func TestEachAutomaticSettingHasAReason(t *testing.T) {
 	if out.Run.Tokens != 248 {
 		t.Errorf("the largest micro-batch has %d tokens, want the 248 of all three samples", out.Run.Tokens)
 	}
-	out, err = plan.ChooseSettings(training(`"batch_size":8,"gradient_accumulation":1,"base_precision":"bf16","compute":"f32","learning_rate":0.001`), smol, machine(14), plan.Data{Length: 128})
+	out, err = plan.ChooseSettings(training(`"batch_size":8,"gradient_accumulation":1,"base_precision":"bf16","compute":"f32","learning_rate":0.001`),
+		smol, machine(14), plan.Data{Length: 128})
 	if err != nil || len(out.Settings) != 1 {
 		t.Errorf("%v %+v: configured settings need no reason", err, out.Settings)
 	}
@@ -136,8 +138,10 @@ func TestATrainingTooLargeForMemoryIsRefusedWithAlternatives(t *testing.T) {
 		field        string
 		hints        []string
 	}{
-		{"a large batch", `"batch_size":256`, smol, 4, 512, "training.batch_size", []string{"training.packing_tokens=", "training.batch_size=", "preprocessing.max_length="}},
-		{"a large budget", `"batch_size":64,"packing_tokens":32768`, smol, 4, 512, "training.packing_tokens", []string{"training.packing_tokens=", "preprocessing.max_length="}},
+		{"a large batch", `"batch_size":256`, smol, 4, 512, "training.batch_size",
+			[]string{"training.packing_tokens=", "training.batch_size=", "preprocessing.max_length="}},
+		{"a large budget", `"batch_size":64,"packing_tokens":32768`, smol, 4, 512,
+			"training.packing_tokens", []string{"training.packing_tokens=", "preprocessing.max_length="}},
 		{"long samples", `"batch_size":1`, smol, 1, 8192, "preprocessing.max_length", []string{"preprocessing.max_length="}},
 		{"f32", `"base_precision":"f32"`, llama1, 3, 64, "training.base_precision", []string{"training.base_precision=bf16"}},
 		{"full fine-tuning", `"method":"full"`, llama1, 8, 64, "training.method", []string{"training.method=lora"}},
@@ -216,7 +220,8 @@ func TestTheNearestSettingsFit(t *testing.T) {
 		}
 		if patch, err := contract.ParseConfig(e.Figures["config_patch"].(json.RawMessage), true); err != nil {
 			t.Fatalf("%s: the patch is no config: %v", e.Hint, err)
-		} else if n := patch.Training.BatchSize; strings.HasPrefix(list, "training.batch_size=") && !strings.HasPrefix(list, fmt.Sprintf("training.batch_size=%d ", n)) {
+		} else if n := patch.Training.BatchSize; strings.HasPrefix(list, "training.batch_size=") &&
+			!strings.HasPrefix(list, fmt.Sprintf("training.batch_size=%d ", n)) {
 			t.Fatalf("%s: the patch has the batch size %d", e.Hint, n)
 		}
 		for _, one := range strings.Split(list, "; or ") {
@@ -261,7 +266,8 @@ func TestTheNearestSettingsFit(t *testing.T) {
 func TestLargerSettingsNeverLowerTheEstimate(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := rapid.SampledFrom([]plan.Shape{smol, llama1}).Draw(t, "shape")
-		r := plan.Run{Rank: rapid.IntRange(1, 512).Draw(t, "rank"), Targets: []string{"all-linear"}, Batch: rapid.IntRange(1, 64).Draw(t, "batch"),
+		r := plan.Run{Rank: rapid.IntRange(1, 512).Draw(t, "rank"),
+			Targets: []string{"all-linear"}, Batch: rapid.IntRange(1, 64).Draw(t, "batch"),
 			Length: rapid.IntRange(1, 2048).Draw(t, "length"), Precision: "int8", Recompute: rapid.Bool().Draw(t, "recompute")}
 		base := plan.MemoryOf(s, r).Total()
 		for name, change := range map[string]func(r *plan.Run){

@@ -234,18 +234,21 @@ func (out *Plan) explain(c contract.TrainingConfig, s Shape, m Machine, d Data) 
 		if out.Training.BatchSize < wantedSamples {
 			limit = "; a larger batch would not fit"
 		}
-		add("training.batch_size", fmt.Sprint(out.Training.BatchSize), "%d samples of up to %s need %s%s", out.Training.BatchSize, length, usage, limit)
+		add("training.batch_size", fmt.Sprint(out.Training.BatchSize), "%d samples of up to %s need %s%s",
+			out.Training.BatchSize, length, usage, limit)
 	}
 	if packed {
 		add("training.packing_tokens", fmt.Sprint(out.Training.PackingTokens), "%s", packingReason(out.Training, c.PackingTokens > 0, m, d))
 	}
 	if c.GradientAccum == 0 {
-		add("training.gradient_accumulation", fmt.Sprint(out.Training.GradientAccum), "each step has %d samples", out.Training.BatchSize*out.Training.GradientAccum)
+		add("training.gradient_accumulation", fmt.Sprint(out.Training.GradientAccum), "each step has %d samples",
+			out.Training.BatchSize*out.Training.GradientAccum)
 	}
 	if c.BasePrecision == "auto" || c.BasePrecision == "" {
 		add("training.base_precision", out.Run.Precision, "%s", precisionReason(c, s, m, out.Run.Precision))
 	}
-	if compute, reason := computeOf(contract.TrainingConfig{Method: c.Method, Compute: c.Compute, BasePrecision: out.Training.BasePrecision}, m); reason != "" && m.Torch == nil {
+	if compute, reason := computeOf(contract.TrainingConfig{Method: c.Method, Compute: c.Compute, BasePrecision: out.Training.BasePrecision},
+		m); reason != "" && m.Torch == nil {
 		add("training.compute", compute, "%s", reason)
 	}
 	if c.LearningRate == 0 {

@@ -102,7 +102,8 @@ type linear struct {
 // linears returns the projections of one block.
 func (s Shape) linears() []linear {
 	d, f, q, kv := int64(s.Hidden), int64(s.Intermediate), int64(s.Heads*s.HeadDim), int64(s.KVHeads*s.HeadDim)
-	return []linear{{"q_proj", q, d}, {"k_proj", kv, d}, {"v_proj", kv, d}, {"o_proj", d, q}, {"gate_proj", f, d}, {"up_proj", f, d}, {"down_proj", d, f}}
+	return []linear{{"q_proj", q, d}, {"k_proj", kv, d}, {"v_proj", kv, d},
+		{"o_proj", d, q}, {"gate_proj", f, d}, {"up_proj", f, d}, {"down_proj", d, f}}
 }
 
 // inputOf returns the number of the input that a projection reads, and its place among the

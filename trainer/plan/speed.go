@@ -30,7 +30,8 @@ const (
 
 // gpuPeak holds the half-precision speed of a typical GPU by compute capability, in operations a
 // second without sparsity (from NVIDIA's data sheets).
-var gpuPeak = map[string]float64{"7.0": 125e12, "7.5": 65e12, "8.0": 312e12, "8.6": 100e12, "8.9": 165e12, "9.0": 990e12, "10.0": 2250e12, "12.0": 200e12}
+var gpuPeak = map[string]float64{"7.0": 125e12, "7.5": 65e12, "8.0": 312e12,
+	"8.6": 100e12, "8.9": 165e12, "9.0": 990e12, "10.0": 2250e12, "12.0": 200e12}
 
 // unknownGPU is the speed of a GPU that is not in gpuPeak.
 const unknownGPU = 60e12

@@ -9,8 +9,10 @@ import (
 
 // The estimates must contain the speeds that were measured (docs/benchmarks.md).
 func TestTheEstimatedSpeedContainsTheMeasuredOne(t *testing.T) {
-	smol := plan.Shape{Hidden: 576, Intermediate: 1536, Layers: 30, Heads: 9, KVHeads: 3, HeadDim: 64, Vocab: 49152, Context: 2048, Tied: true, DType: "BF16"}
-	mini := plan.Shape{Hidden: 192, Intermediate: 512, Layers: 6, Heads: 6, KVHeads: 2, HeadDim: 32, Vocab: 4096, Context: 512, Tied: true, DType: "BF16"}
+	smol := plan.Shape{Hidden: 576, Intermediate: 1536, Layers: 30, Heads: 9,
+		KVHeads: 3, HeadDim: 64, Vocab: 49152, Context: 2048, Tied: true, DType: "BF16"}
+	mini := plan.Shape{Hidden: 192, Intermediate: 512, Layers: 6, Heads: 6,
+		KVHeads: 2, HeadDim: 32, Vocab: 4096, Context: 512, Tied: true, DType: "BF16"}
 	zen := plan.Machine{Cores: 2, Kernels: "avx512f", BF16: true}
 	for name, c := range map[string]struct {
 		shape    plan.Shape

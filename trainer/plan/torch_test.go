@@ -53,7 +53,8 @@ func TestPeftsPrecisionFollowsTheDevice(t *testing.T) {
 			for _, s := range out.Settings {
 				reasons[s.Field] = s.Reason
 			}
-			if out.Run.Precision != c.precision || !strings.Contains(reasons["training.base_precision"], c.reason) || (c.reason == "") != (reasons["training.base_precision"] == "") {
+			if out.Run.Precision != c.precision || !strings.Contains(reasons["training.base_precision"], c.reason) ||
+				(c.reason == "") != (reasons["training.base_precision"] == "") {
 				t.Errorf("%s: %q", out.Run.Precision, reasons["training.base_precision"])
 			}
 			if out.Training.BasePrecision != config.BasePrecision {
@@ -62,7 +63,8 @@ func TestPeftsPrecisionFollowsTheDevice(t *testing.T) {
 			if _, said := reasons["training.compute"]; said || out.Training.Compute != "" {
 				t.Error("compute is planned, which is for native only")
 			}
-			if !regexp.MustCompile(`GiB of the 24 GiB on node gpu-1; .*PyTorch .*`).MatchString(reasons["memory"]) && !strings.Contains(reasons["memory"], "MiB of the 24 GiB on node gpu-1") {
+			if !regexp.MustCompile(`GiB of the 24 GiB on node gpu-1; .*PyTorch .*`).MatchString(reasons["memory"]) &&
+				!strings.Contains(reasons["memory"], "MiB of the 24 GiB on node gpu-1") {
 				t.Errorf("memory: %q", reasons["memory"])
 			}
 		})
@@ -84,7 +86,8 @@ func TestTheEstimateForPeftIsPerGPU(t *testing.T) {
 	if part(ddp, "weights") != part(one, "weights") || 3*part(ddp, "activations") > part(one, "activations") {
 		t.Errorf("a replica of four: %+v; alone: %+v", ddp.Parts, one.Parts)
 	}
-	if part(fsdp, "weights") != part(one, "weights")/4 || part(fsdp, "optimizer") != part(one, "optimizer")/4 || part(fsdp, "gathered weights") == 0 {
+	if part(fsdp, "weights") != part(one, "weights")/4 ||
+		part(fsdp, "optimizer") != part(one, "optimizer")/4 || part(fsdp, "gathered weights") == 0 {
 		t.Errorf("a shard of four: %+v", fsdp.Parts)
 	}
 	if part(one, "PyTorch") < 1<<30 {
@@ -114,7 +117,8 @@ func TestATrainingTooLargeForAGPUIsRefusedWithAlternatives(t *testing.T) {
 		{"replicas", `"workers":4`, "cuda", mistral, 14, "model", []string{"training.base_precision=int8 (", "training.sharding=fsdp ("}},
 		{"full fine-tuning", `"method":"full"`, "cuda", mistral, 80, "training.method", []string{"training.method=lora ("}},
 		{"a large batch", `"batch_size":1024`, "cuda", smol, 8, "training.batch_size", []string{"training.batch_size="}},
-		{"several workers on a CPU", `"workers":4`, "cpu", llama1, 16, "training.workers", []string{"training.workers=2 (", "training.engine=native and training.workers=1 ("}},
+		{"several workers on a CPU", `"workers":4`, "cpu", llama1, 16, "training.workers",
+			[]string{"training.workers=2 (", "training.engine=native and training.workers=1 ("}},
 		{"not even one worker fits", `"workers":4,"batch_size":1024`, "cpu", smol, 8, "training.batch_size", nil},
 		{"a CPU with little memory", ``, "cpu", smol, 1, "", []string{"training.engine=native ("}},
 	} {
@@ -135,7 +139,8 @@ func TestLargerSettingsNeverLowerTheEstimateForPeft(t *testing.T) {
 			c.Sharding = "fsdp"
 		}
 		device := rapid.SampledFrom([]string{"cpu", "cuda", "mps"}).Draw(t, "device")
-		r := plan.Run{Rank: rapid.IntRange(1, 512).Draw(t, "rank"), Targets: []string{"all-linear"}, Batch: rapid.IntRange(1, 64).Draw(t, "batch"),
+		r := plan.Run{Rank: rapid.IntRange(1, 512).Draw(t, "rank"),
+			Targets: []string{"all-linear"}, Batch: rapid.IntRange(1, 64).Draw(t, "batch"),
 			Length: rapid.IntRange(1, 2048).Draw(t, "length"), Precision: rapid.SampledFrom([]string{"bf16", "f16", "int4"}).Draw(t, "precision"),
 			Torch: plan.TorchOn(device, true, c)}
 		base := plan.MemoryOf(s, r).Total()

@@ -58,10 +58,12 @@ func Fit(cfg adapter.Config, tensors []adapter.Tensor, params []*model.Param) (m
 		known[p.Name] = true
 		t, ok := byName[p.Name]
 		if !ok {
-			return nil, broken(fmt.Errorf("matrix %s is missing in %s, but target_modules %v need it", p.Name, adapter.WeightsName, cfg.TargetModules))
+			return nil, broken(fmt.Errorf("matrix %s is missing in %s, but target_modules %v need it",
+				p.Name, adapter.WeightsName, cfg.TargetModules))
 		}
 		if t.Rows != p.Shape[0] || t.Cols != p.Shape[1] {
-			return nil, broken(fmt.Errorf("matrix %s is %d x %d, but the base model needs %d x %d: the adapter was made for another model", p.Name, t.Rows, t.Cols, p.Shape[0], p.Shape[1]))
+			return nil, broken(fmt.Errorf("matrix %s is %d x %d, but the base model needs %d x %d: the adapter was made for another model",
+				p.Name, t.Rows, t.Cols, p.Shape[0], p.Shape[1]))
 		}
 		for i, v := range t.Data {
 			if f := float64(v); math.IsNaN(f) || math.IsInf(f, 0) {

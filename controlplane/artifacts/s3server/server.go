@@ -80,7 +80,8 @@ func open(o artifacts.ServerConfig) (*s3api.S3ApiServer, error) {
 		}
 		metadata = sidecar
 	}
-	backend, err := posix.New(o.Data, metadata, posix.PosixOpts{NewDirPerm: 0o700, NewFilePerm: 0o600, SideCarDir: o.Sidecar, ValidateBucketNames: true, CopyObjectThreshold: artifacts.CopyLimit,
+	backend, err := posix.New(o.Data, metadata, posix.PosixOpts{NewDirPerm: 0o700, NewFilePerm: 0o600,
+		SideCarDir: o.Sidecar, ValidateBucketNames: true, CopyObjectThreshold: artifacts.CopyLimit,
 		// Lock files are for several gateways on one folder. This is the only one.
 		ForceNoObjLockFile: true})
 	if err != nil {
@@ -89,7 +90,8 @@ func open(o artifacts.ServerConfig) (*s3api.S3ApiServer, error) {
 	root := vgwauth.Account{Access: o.AccessKey, Secret: o.SecretKey, Role: vgwauth.RoleAdmin}
 	server, err := s3api.New(backend, middlewares.RootUserConfig{Access: o.AccessKey, Secret: o.SecretKey}, artifacts.Region,
 		vgwauth.NewIAMServiceSingle(root), nil, nil, nil, nil,
-		s3api.WithMiddleware("/", gate), s3api.WithQuiet(), s3api.WithMpMaxParts(10_000), s3api.WithConcurrencyLimiter(maxConnections, maxRequests))
+		s3api.WithMiddleware("/", gate), s3api.WithQuiet(), s3api.WithMpMaxParts(10_000),
+		s3api.WithConcurrencyLimiter(maxConnections, maxRequests))
 	if err != nil {
 		return nil, fmt.Errorf("create server: %w", err)
 	}

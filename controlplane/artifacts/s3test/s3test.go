@@ -92,7 +92,8 @@ func start(dir string) (*artifacts.Embedded, error) {
 			return nil, err
 		}
 	}
-	return artifacts.StartEmbedded(context.Background(), artifacts.EmbeddedConfig{Dir: dir, Command: Command(), Log: slog.New(slog.DiscardHandler)})
+	return artifacts.StartEmbedded(context.Background(),
+		artifacts.EmbeddedConfig{Dir: dir, Command: Command(), Log: slog.New(slog.DiscardHandler)})
 }
 
 func open(t testing.TB, e *artifacts.Embedded) *artifacts.Store {

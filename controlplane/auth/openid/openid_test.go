@@ -38,19 +38,23 @@ func TestAPersonSignsInWithACode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Finish(t.Context(), settings, redirect, api.ProviderAnswer{Code: back.Get("code"), Verifier: other.Verifier}); !errors.Is(err, openid.ErrRefused) {
+	if _, err := c.Finish(t.Context(), settings, redirect,
+		api.ProviderAnswer{Code: back.Get("code"), Verifier: other.Verifier}); !errors.Is(err, openid.ErrRefused) {
 		t.Errorf("another verifier: %v", err)
 	}
 	back = p.SignIn(begin.URL, "anna")
 	got, err := c.Finish(t.Context(), settings, redirect, api.ProviderAnswer{Code: back.Get("code"), Verifier: begin.Verifier})
-	if err != nil || got.Subject != "anna" || got.Issuer != settings.Issuer || got.Email != "anna@example.org" || !slices.Equal(got.Groups, []string{"ops", "research"}) {
+	if err != nil || got.Subject != "anna" || got.Issuer != settings.Issuer ||
+		got.Email != "anna@example.org" || !slices.Equal(got.Groups, []string{"ops", "research"}) {
 		t.Errorf("%+v, %v", got, err)
 	}
-	if _, err := c.Finish(t.Context(), settings, redirect, api.ProviderAnswer{Code: back.Get("code"), Verifier: begin.Verifier}); !errors.Is(err, openid.ErrRefused) {
+	if _, err := c.Finish(t.Context(), settings, redirect,
+		api.ProviderAnswer{Code: back.Get("code"), Verifier: begin.Verifier}); !errors.Is(err, openid.ErrRefused) {
 		t.Errorf("the code works twice: %v", err)
 	}
 	back = p.SignIn(begin.URL, "ben")
-	if got, err = c.Finish(t.Context(), settings, redirect, api.ProviderAnswer{Code: back.Get("code"), Verifier: begin.Verifier}); err != nil || got.Subject != "ben" || got.Email != "" {
+	if got, err = c.Finish(t.Context(), settings, redirect,
+		api.ProviderAnswer{Code: back.Get("code"), Verifier: begin.Verifier}); err != nil || got.Subject != "ben" || got.Email != "" {
 		t.Errorf("an unverified address: %+v, %v", got, err)
 	}
 }

@@ -55,7 +55,8 @@ var errMoved = errors.New("the stream changed while it was being archived")
 // events are missing, it describes them and returns no part, unless want.Anyway is set. It may
 // be called again after any failure. It keeps one page of events and one frame in memory, and
 // the part in a temporary file.
-func (l *Log) Archive(ctx context.Context, job string, parts []api.EventArchive, want Want) (part *api.EventArchive, missing string, err error) {
+func (l *Log) Archive(ctx context.Context, job string, parts []api.EventArchive,
+	want Want) (part *api.EventArchive, missing string, err error) {
 	at, err := l.inner.Position(ctx, job)
 	if err != nil {
 		return nil, "", err

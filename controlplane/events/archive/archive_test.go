@@ -94,7 +94,8 @@ func (w *world) recorded(string) []api.EventArchive {
 func (w *world) open() {
 	w.t.Helper()
 	var err error
-	w.disk, err = events.OpenDisk(events.DiskConfig{Dir: filepath.Join(w.dir, "events"), SegmentBytes: 100_000, Log: slog.New(slog.DiscardHandler),
+	w.disk, err = events.OpenDisk(events.DiskConfig{Dir: filepath.Join(w.dir, "events"),
+		SegmentBytes: 100_000, Log: slog.New(slog.DiscardHandler),
 		Now: func() time.Time { return w.now }, Base: func(job string) events.Base { return events.BaseOf(w.recorded(job)) }})
 	if err == nil {
 		w.log, err = archive.New(archive.Config{Log: w.disk, Objects: w.objects, Parts: w.recorded, Dir: w.dir})

@@ -14,7 +14,8 @@ import (
 
 // GapEvent returns an event that replaces the lines from..to of a source.
 func GapEvent(from, to uint64) api.Event {
-	return api.Event{Type: api.EventGap, Level: api.LevelWarn, Timestamp: time.Unix(1, 0).UTC(), Message: "gap", Gap: &api.Gap{From: from, To: to, Why: "test"}}
+	return api.Event{Type: api.EventGap, Level: api.LevelWarn, Timestamp: time.Unix(1, 0).UTC(),
+		Message: "gap", Gap: &api.Gap{From: from, To: to, Why: "test"}}
 }
 
 func gaps(t *testing.T, open Open) {

@@ -43,7 +43,8 @@ func Run(t *testing.T, fresh func(t testing.TB) Open) {
 func Batch(source string, first uint64, n int) []api.Event {
 	out := make([]api.Event, n)
 	for i := range out {
-		out[i] = api.Event{Type: api.EventLog, Level: api.LevelInfo, Message: fmt.Sprintf("%s/%d", source, first+uint64(i)), Timestamp: time.Unix(1, 0).UTC()}
+		out[i] = api.Event{Type: api.EventLog, Level: api.LevelInfo,
+			Message: fmt.Sprintf("%s/%d", source, first+uint64(i)), Timestamp: time.Unix(1, 0).UTC()}
 	}
 	return out
 }

@@ -17,7 +17,8 @@ import (
 
 func metric() api.Event {
 	loss, rate, step := 1.5, 0.0002, int64(100)
-	return api.Event{Type: api.EventMetric, Level: api.LevelInfo, Agent: "TrainingAgent", Stage: "training", Timestamp: time.Unix(1, 0).UTC(), Step: &step, Loss: &loss, LearningRate: &rate, Message: "step"}
+	return api.Event{Type: api.EventMetric, Level: api.LevelInfo, Agent: "TrainingAgent", Stage: "training",
+		Timestamp: time.Unix(1, 0).UTC(), Step: &step, Loss: &loss, LearningRate: &rate, Message: "step"}
 }
 
 func quantile(all []time.Duration, q float64) float64 {

@@ -170,7 +170,8 @@ func (f *follower) step(ctx context.Context) error {
 	stream, _ := l.keys(f.job)
 	from, doubts := f.cursor()
 	// Do not use XRead: go-redis would wait 10 s longer for a dead connection.
-	cmd := goredis.NewXStreamSliceCmd(ctx, "XREAD", "COUNT", readCount, "BLOCK", block.Milliseconds(), "STREAMS", stream, strconv.FormatUint(from, 10))
+	cmd := goredis.NewXStreamSliceCmd(ctx, "XREAD", "COUNT", readCount, "BLOCK",
+		block.Milliseconds(), "STREAMS", stream, strconv.FormatUint(from, 10))
 	cmd.SetFirstKeyPos(6)
 	if err := l.tails.Process(ctx, cmd); err != nil && !errors.Is(err, goredis.Nil) {
 		return err

@@ -166,7 +166,8 @@ func (l *Log) check(ctx context.Context) error {
 		}
 	}
 	if got, err := l.client.ConfigGet(ctx, "maxmemory-policy").Result(); err == nil && strings.HasPrefix(got["maxmemory-policy"], "allkeys") {
-		l.config.Log.Warn("Redis deletes events when its memory is full; set maxmemory-policy noeviction", "store", l.where, "value", got["maxmemory-policy"])
+		l.config.Log.Warn("Redis deletes events when its memory is full; set maxmemory-policy noeviction",
+			"store", l.where, "value", got["maxmemory-policy"])
 	}
 	return nil
 }

@@ -87,7 +87,8 @@ func (c *Cluster) Isolation() api.Isolation {
 
 // quantity returns the value of a quantity such as 1500m, 16Gi or 3, or 0 if it is none.
 func quantity(s string) float64 {
-	units := map[string]float64{"m": 1e-3, "": 1, "k": 1e3, "M": 1e6, "G": 1e9, "T": 1e12, "Ki": 1 << 10, "Mi": 1 << 20, "Gi": 1 << 30, "Ti": 1 << 40}
+	units := map[string]float64{"m": 1e-3, "": 1, "k": 1e3, "M": 1e6, "G": 1e9,
+		"T": 1e12, "Ki": 1 << 10, "Mi": 1 << 20, "Gi": 1 << 30, "Ti": 1 << 40}
 	number := strings.TrimRight(s, "mkKMGTi")
 	value, err := strconv.ParseFloat(number, 64)
 	if err != nil || math.IsNaN(value) {

@@ -94,7 +94,8 @@ func (c *Cluster) Submit(ctx context.Context, t remote.Task) error {
 func refused(err error) error {
 	switch status(err) {
 	case http.StatusBadRequest, http.StatusUnprocessableEntity, http.StatusRequestEntityTooLarge:
-		return &contract.Error{Class: contract.ClassResources, Code: "LAUNCH_FAILED", Message: err.Error(), Hint: "check the PodTemplate for stages"}
+		return &contract.Error{Class: contract.ClassResources, Code: "LAUNCH_FAILED",
+			Message: err.Error(), Hint: "check the PodTemplate for stages"}
 	}
 	return err
 }
@@ -150,7 +151,8 @@ func (c *Cluster) Await(ctx context.Context, task string, last remote.State) (re
 	if !pods {
 		wait = noPodWait
 	}
-	query := url.Values{"watch": {"true"}, "labelSelector": {jobLabel + "=" + task}, "resourceVersion": {version}, "timeoutSeconds": {strconv.Itoa(int(wait.Seconds()))}}
+	query := url.Values{"watch": {"true"}, "labelSelector": {jobLabel + "=" + task},
+		"resourceVersion": {version}, "timeoutSeconds": {strconv.Itoa(int(wait.Seconds()))}}
 	ctx, cancel := context.WithTimeout(ctx, wait+requestTime)
 	defer cancel()
 	changes, err := c.open(ctx, http.MethodGet, c.path("pods", "")+"?"+query.Encode(), nil)

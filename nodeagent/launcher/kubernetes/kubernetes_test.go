@@ -23,7 +23,8 @@ type object = map[string]any
 func stageTemplate(t *testing.T, c *kubetest.Cluster, name, image string) {
 	t.Helper()
 	spec := object{"containers": []object{{"name": "worker", "image": image, "args": []string{"300"}}}}
-	if _, err := c.Do(http.MethodPost, "/api/v1/namespaces/default/podtemplates", object{"metadata": object{"name": name}, "template": object{"spec": spec}}, nil); err != nil {
+	if _, err := c.Do(http.MethodPost, "/api/v1/namespaces/default/podtemplates",
+		object{"metadata": object{"name": name}, "template": object{"spec": spec}}, nil); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -55,7 +56,8 @@ func until(t *testing.T, k *kubernetes.Cluster, task, what string, good func(rem
 }
 
 func task(name string, cores int, gpus ...api.GPU) remote.Task {
-	return remote.Task{Name: name, Ticket: "secret", Job: "job_1", Stage: "training", Attempt: 1, Fence: 7, CPUCores: cores, MemoryBytes: 1 << 30, GPUs: gpus}
+	return remote.Task{Name: name, Ticket: "secret", Job: "job_1", Stage: "training",
+		Attempt: 1, Fence: 7, CPUCores: cores, MemoryBytes: 1 << 30, GPUs: gpus}
 }
 
 // What happens to pods in a cluster becomes what users of the mesh read.
@@ -114,7 +116,8 @@ func TestStatesOfPods(t *testing.T) {
 	})
 	t.Run("a quota forbids the pod", func(t *testing.T) {
 		quota := "/api/v1/namespaces/default/resourcequotas"
-		if _, err := c.Do(http.MethodPost, quota, object{"metadata": object{"name": "small"}, "spec": object{"hard": object{"requests.cpu": "1"}}}, nil); err != nil {
+		if _, err := c.Do(http.MethodPost, quota,
+			object{"metadata": object{"name": "small"}, "spec": object{"hard": object{"requests.cpu": "1"}}}, nil); err != nil {
 			t.Fatal(err)
 		}
 		defer func() { _, _ = c.Do(http.MethodDelete, quota+"/small", nil, nil) }()
@@ -146,7 +149,8 @@ func TestStatesOfPods(t *testing.T) {
 	t.Run("preempted", func(t *testing.T) {
 		submit(t, k, task("preempted", 6))
 		until(t, k, "preempted", "must run", isRunning)
-		if _, err := c.Do(http.MethodPost, "/apis/scheduling.k8s.io/v1/priorityclasses", object{"metadata": object{"name": "urgent"}, "value": 1000}, nil); err != nil {
+		if _, err := c.Do(http.MethodPost, "/apis/scheduling.k8s.io/v1/priorityclasses",
+			object{"metadata": object{"name": "urgent"}, "value": 1000}, nil); err != nil {
 			t.Fatal(err)
 		}
 		urgent := object{"metadata": object{"name": "urgent"}, "spec": object{"priorityClassName": "urgent",
@@ -165,7 +169,8 @@ func podOf(t *testing.T, c *kubetest.Cluster, task string) string {
 	var pods struct {
 		Items []struct{ Metadata struct{ Name string } }
 	}
-	if _, err := c.Do(http.MethodGet, fmt.Sprintf("/api/v1/namespaces/default/pods?labelSelector=job-name=%s", task), nil, &pods); err != nil || len(pods.Items) != 1 {
+	if _, err := c.Do(http.MethodGet, fmt.Sprintf("/api/v1/namespaces/default/pods?labelSelector=job-name=%s", task),
+		nil, &pods); err != nil || len(pods.Items) != 1 {
 		t.Fatalf("%d pods, %v", len(pods.Items), err)
 	}
 	return pods.Items[0].Metadata.Name

@@ -64,10 +64,13 @@ func (c *Cluster) stageTemplate(ctx context.Context) (*template, error) {
 	var t template
 	err := c.do(ctx, http.MethodGet, c.path("podtemplates", c.template), nil, &t)
 	if status(err) == http.StatusNotFound {
-		return nil, &contract.Error{Class: contract.ClassResources, Code: "LAUNCH_FAILED", Message: fmt.Sprintf("the namespace %s has no PodTemplate %s, which says how to run stages", c.namespace, c.template), Hint: "install the Helm chart there with launcher.enabled=true"}
+		return nil, &contract.Error{Class: contract.ClassResources, Code: "LAUNCH_FAILED",
+			Message: fmt.Sprintf("the namespace %s has no PodTemplate %s, which says how to run stages", c.namespace, c.template),
+			Hint:    "install the Helm chart there with launcher.enabled=true"}
 	}
 	if err == nil && t.container() == nil {
-		err = &contract.Error{Class: contract.ClassResources, Code: "LAUNCH_FAILED", Message: fmt.Sprintf("the PodTemplate %s has no container", c.template), Hint: "its first container must run `tunemesh worker`"}
+		err = &contract.Error{Class: contract.ClassResources, Code: "LAUNCH_FAILED",
+			Message: fmt.Sprintf("the PodTemplate %s has no container", c.template), Hint: "its first container must run `tunemesh worker`"}
 	}
 	return &t, err
 }
@@ -77,7 +80,8 @@ func (c *Cluster) stageTemplate(ctx context.Context) (*template, error) {
 func jobOf(t remote.Task, from *template) map[string]any {
 	container := from.container()
 	env, _ := container["env"].([]any)
-	container["env"] = append(env, map[string]any{"name": remote.EnvTicket, "valueFrom": map[string]any{"secretKeyRef": map[string]string{"name": t.Name, "key": ticketKey}}})
+	container["env"] = append(env, map[string]any{"name": remote.EnvTicket,
+		"valueFrom": map[string]any{"secretKeyRef": map[string]string{"name": t.Name, "key": ticketKey}}})
 	resize(container, from.Template.Spec, t)
 	from.Template.Spec["restartPolicy"] = "Never"
 	about := map[string]string{"tunemesh/job": t.Job, "tunemesh/stage": t.Stage, "tunemesh/attempt": strconv.Itoa(t.Attempt)}
@@ -86,7 +90,8 @@ func jobOf(t remote.Task, from *template) map[string]any {
 	pod.Labels, pod.Annotations = merged(pod.Labels, labels), merged(pod.Annotations, about)
 	return map[string]any{
 		// Who removes the template, as helm uninstall does, removes the Jobs too.
-		"metadata": metadata{Name: t.Name, Labels: labels, Annotations: about, Owners: []owner{{"v1", "PodTemplate", from.Metadata.Name, from.Metadata.UID}}},
+		"metadata": metadata{Name: t.Name, Labels: labels, Annotations: about,
+			Owners: []owner{{"v1", "PodTemplate", from.Metadata.Name, from.Metadata.UID}}},
 		"spec": map[string]any{
 			"backoffLimit": 0, "completions": 1, "parallelism": 1, "podReplacementPolicy": "Failed", "ttlSecondsAfterFinished": kept,
 			"template": from.Template,

@@ -94,9 +94,13 @@ func faultOf(p pod) *contract.Error {
 		switch {
 		case t == nil:
 		case t.Reason == "OOMKilled":
-			return &contract.Error{Class: contract.ClassResources, Code: "OUT_OF_MEMORY", Message: "the stage used more memory than Kubernetes had reserved for it on " + p.Spec.NodeName, Hint: "use a smaller batch or model, or raise the memory in the stage's requirements"}
+			return &contract.Error{Class: contract.ClassResources, Code: "OUT_OF_MEMORY",
+				Message: "the stage used more memory than Kubernetes had reserved for it on " + p.Spec.NodeName,
+				Hint:    "use a smaller batch or model, or raise the memory in the stage's requirements"}
 		case t.Reason == "StartError" || t.Reason == "ContainerCannotRun":
-			return &contract.Error{Class: contract.ClassTransient, Code: "WORKER_NOT_STARTED", Message: fmt.Sprintf("Kubernetes cannot start the stage on %s: %s", p.Spec.NodeName, cmp.Or(t.Message, t.Reason)), Hint: "check the command in the PodTemplate for stages"}
+			return &contract.Error{Class: contract.ClassTransient, Code: "WORKER_NOT_STARTED",
+				Message: fmt.Sprintf("Kubernetes cannot start the stage on %s: %s", p.Spec.NodeName, cmp.Or(t.Message, t.Reason)),
+				Hint:    "check the command in the PodTemplate for stages"}
 		}
 	}
 	disrupted := p.condition("DisruptionTarget")
@@ -104,11 +108,14 @@ func faultOf(p pod) *contract.Error {
 	case disrupted.Status == "True" && disrupted.Reason == "PreemptionByScheduler":
 		return remote.Interrupted("PREEMPTED", "Kubernetes took the stage's machine for a pod with a higher priority")
 	case p.Status.Reason == "Evicted" && strings.Contains(p.Status.Message, "ephemeral") && strings.Contains(p.Status.Message, "exceed"):
-		return &contract.Error{Class: contract.ClassResources, Code: contract.CodeDiskFull, Message: "Kubernetes has ended the stage: " + p.Status.Message, Hint: "raise the limit for ephemeral-storage in the PodTemplate for stages"}
+		return &contract.Error{Class: contract.ClassResources, Code: contract.CodeDiskFull, Message: "Kubernetes has ended the stage: " +
+			p.Status.Message, Hint: "raise the limit for ephemeral-storage in the PodTemplate for stages"}
 	case p.Status.Reason == "Evicted" || disrupted.Status == "True":
-		return remote.Interrupted("EVICTED", "Kubernetes has ended the stage on %s: %s", p.Spec.NodeName, cmp.Or(p.Status.Message, disrupted.Message, disrupted.Reason))
+		return remote.Interrupted("EVICTED", "Kubernetes has ended the stage on %s: %s",
+			p.Spec.NodeName, cmp.Or(p.Status.Message, disrupted.Message, disrupted.Reason))
 	case p.Status.Reason != "":
-		return remote.Interrupted("EVICTED", "Kubernetes has ended the stage on %s: %s", p.Spec.NodeName, cmp.Or(p.Status.Message, p.Status.Reason))
+		return remote.Interrupted("EVICTED", "Kubernetes has ended the stage on %s: %s",
+			p.Spec.NodeName, cmp.Or(p.Status.Message, p.Status.Reason))
 	}
 	return nil
 }

@@ -37,7 +37,8 @@ func (c *Cluster) nodes(ctx context.Context, job *nomad.Job) ([]*nomad.NodeListS
 			return ok
 		})
 		inPool := job.NodePool == nil || *job.NodePool == nomad.NodePoolAll || *job.NodePool == n.NodePool
-		return n.Status != "ready" || n.SchedulingEligibility != "eligible" || d == nil || !d.Healthy || n.NodeResources == nil || !inCenter || !inPool
+		return n.Status != "ready" || n.SchedulingEligibility != "eligible" ||
+			d == nil || !d.Healthy || n.NodeResources == nil || !inCenter || !inPool
 	}), nil
 }
 
@@ -102,5 +103,6 @@ func (c *Cluster) Isolation() api.Isolation {
 	if driver == "raw_exec" {
 		return api.Isolation{Level: api.IsolationNone, Detail: "a stage can read all files that Nomad's client can read: use another driver than raw_exec in the job for stages"}
 	}
-	return api.Isolation{Level: api.IsolationFull, Detail: "each stage runs in an allocation of its own, with the driver " + driver + ", and has no credentials of the mesh"}
+	return api.Isolation{Level: api.IsolationFull,
+		Detail: "each stage runs in an allocation of its own, with the driver " + driver + ", and has no credentials of the mesh"}
 }

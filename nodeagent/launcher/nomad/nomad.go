@@ -116,7 +116,8 @@ func (c *Cluster) Submit(ctx context.Context, t remote.Task) error {
 // replaced at any time, so those errors count as temporary.
 func refused(err error) error {
 	if s := status(err); s == http.StatusBadRequest || s == http.StatusNotFound || s == http.StatusRequestEntityTooLarge {
-		return &contract.Error{Class: contract.ClassResources, Code: "LAUNCH_FAILED", Message: err.Error(), Hint: "check the job for stages: nomad job run nomad/tunemesh-stage.nomad.hcl"}
+		return &contract.Error{Class: contract.ClassResources, Code: "LAUNCH_FAILED", Message: err.Error(),
+			Hint: "check the job for stages: nomad job run nomad/tunemesh-stage.nomad.hcl"}
 	}
 	return err
 }

@@ -50,7 +50,8 @@ func waits(m *nomad.AllocationMetric) string {
 	}
 	var reasons []string
 	for _, what := range slices.Sorted(maps.Keys(m.DimensionExhausted)) {
-		reasons = append(reasons, fmt.Sprintf("not enough free %s on %s", strings.TrimSuffix(what, " exhausted"), human.Plural(m.DimensionExhausted[what], "machine")))
+		reasons = append(reasons,
+			fmt.Sprintf("not enough free %s on %s", strings.TrimSuffix(what, " exhausted"), human.Plural(m.DimensionExhausted[what], "machine")))
 	}
 	for _, what := range slices.Sorted(maps.Keys(m.ConstraintFiltered)) {
 		if strings.HasPrefix(what, "missing devices") {
@@ -78,13 +79,17 @@ func faultOf(a *nomad.AllocationListStub) *contract.Error {
 			text := cmp.Or(e.DisplayMessage, e.Message, e.Type)
 			switch {
 			case e.Details["oom_killed"] == "true":
-				return &contract.Error{Class: contract.ClassResources, Code: "OUT_OF_MEMORY", Message: "the stage used more memory than Nomad had reserved for it on " + a.NodeName, Hint: "use a smaller batch or model, or raise the memory in the stage's requirements"}
-			case e.Type == nomad.TaskDriverFailure, e.Type == nomad.TaskSetupFailure, e.Type == nomad.TaskArtifactDownloadFailed, e.Type == nomad.TaskFailedValidation:
+				return &contract.Error{Class: contract.ClassResources, Code: "OUT_OF_MEMORY",
+					Message: "the stage used more memory than Nomad had reserved for it on " + a.NodeName,
+					Hint:    "use a smaller batch or model, or raise the memory in the stage's requirements"}
+			case e.Type == nomad.TaskDriverFailure, e.Type == nomad.TaskSetupFailure,
+				e.Type == nomad.TaskArtifactDownloadFailed, e.Type == nomad.TaskFailedValidation:
 				code, hint := "WORKER_NOT_STARTED", "check the program, driver and folders in the job for stages"
 				if strings.Contains(text, "image") || e.Type == nomad.TaskArtifactDownloadFailed {
 					code, hint = "IMAGE_UNAVAILABLE", "check the image in the job for stages, and that the machine can download it"
 				}
-				return &contract.Error{Class: contract.ClassTransient, Code: code, Message: fmt.Sprintf("Nomad cannot start the stage on %s: %s", a.NodeName, text), Hint: hint}
+				return &contract.Error{Class: contract.ClassTransient, Code: code,
+					Message: fmt.Sprintf("Nomad cannot start the stage on %s: %s", a.NodeName, text), Hint: hint}
 			}
 		}
 	}

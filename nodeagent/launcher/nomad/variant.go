@@ -67,11 +67,15 @@ func (c *Cluster) stageJob(ctx context.Context) (*nomad.Job, *nomad.QueryOptions
 	job, _, err := c.client.Jobs().Info(c.cfg.Job, read)
 	switch {
 	case status(err) == http.StatusNotFound:
-		err = &contract.Error{Class: contract.ClassResources, Code: "LAUNCH_FAILED", Message: fmt.Sprintf("Nomad has no job %s, which says how to run stages", c.cfg.Job), Hint: "register it: nomad job run nomad/tunemesh-stage.nomad.hcl"}
+		err = &contract.Error{Class: contract.ClassResources, Code: "LAUNCH_FAILED",
+			Message: fmt.Sprintf("Nomad has no job %s, which says how to run stages", c.cfg.Job),
+			Hint:    "register it: nomad job run nomad/tunemesh-stage.nomad.hcl"}
 	case err != nil:
 		err = fmt.Errorf("nomad: job for stages: %w", err)
 	case workerOf(job) == nil:
-		err = &contract.Error{Class: contract.ClassResources, Code: "LAUNCH_FAILED", Message: fmt.Sprintf("the Nomad job %s is not a job for stages: it needs parameterized and a task with dispatch_payload", c.cfg.Job), Hint: "register the job in nomad/tunemesh-stage.nomad.hcl"}
+		err = &contract.Error{Class: contract.ClassResources, Code: "LAUNCH_FAILED",
+			Message: fmt.Sprintf("the Nomad job %s is not a job for stages: it needs parameterized and a task with dispatch_payload", c.cfg.Job),
+			Hint:    "register the job in nomad/tunemesh-stage.nomad.hcl"}
 	}
 	return job, read, err
 }

@@ -81,7 +81,8 @@ func (s State) same(o State) bool { return s.Phase == o.Phase && s.Reason == o.R
 
 // Interrupted returns the fault of a task that was ended from outside.
 func Interrupted(code, format string, args ...any) *contract.Error {
-	return &contract.Error{Class: contract.ClassInterrupted, Code: code, Message: fmt.Sprintf(format, args...), Hint: "another attempt continues from the last checkpoint"}
+	return &contract.Error{Class: contract.ClassInterrupted, Code: code,
+		Message: fmt.Sprintf(format, args...), Hint: "another attempt continues from the last checkpoint"}
 }
 
 // Engines returns the engines of a cluster's workers: native, and those in a list separated by commas.

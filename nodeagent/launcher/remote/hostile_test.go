@@ -51,7 +51,8 @@ func begin(t *testing.T, c Config) (mine, other *attempt) {
 	})
 	start := func(fence uint64) *attempt {
 		a := &attempt{t: t, l: l, dir: t.TempDir()}
-		spec := launcher.Spec{Dir: filepath.Join(a.dir, "launch"), Output: filepath.Join(a.dir, "output"), Elsewhere: launcher.Elsewhere{Fence: fence}}
+		spec := launcher.Spec{Dir: filepath.Join(a.dir, "launch"),
+			Output: filepath.Join(a.dir, "output"), Elsewhere: launcher.Elsewhere{Fence: fence}}
 		for name, use := range map[string]launcher.Use{"in": launcher.UseRead, "out": launcher.UseWrite, "checkpoints": launcher.UseCheckpoints} {
 			spec.Elsewhere.Parts = append(spec.Elsewhere.Parts, launcher.Part{Name: name, Path: filepath.Join(a.dir, name), Use: use})
 		}
@@ -132,13 +133,15 @@ func TestAWorkerReachesOnlyTheFilesOfItsAttempt(t *testing.T) {
 		}
 	}
 	const empty = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
-	for _, query := range []string{"part=in&name=data", "part=out&name=../in/data", "part=out&name=/tmp/x", "part=out&name=.", "part=out&name=x/..", "part=checkpoints&name=../out/x"} {
+	for _, query := range []string{"part=in&name=data", "part=out&name=../in/data",
+		"part=out&name=/tmp/x", "part=out&name=.", "part=out&name=x/..", "part=checkpoints&name=../out/x"} {
 		if status, text := a.send("PUT", "file?offset=0&size=0&sha256="+empty+"&"+query, ""); status != http.StatusForbidden {
 			t.Errorf("PUT %s: %d %s", query, status, text)
 		}
 	}
 	for _, name := range []string{"x/..", "..", "folder/secret"} {
-		if status, text := a.send("PUT", "file?offset=0&size=0&sha256="+empty+"&part=checkpoints&name=folder/secret", ""); status != http.StatusOK {
+		if status, text := a.send("PUT",
+			"file?offset=0&size=0&sha256="+empty+"&part=checkpoints&name=folder/secret", ""); status != http.StatusOK {
 			t.Fatalf("a file of a checkpoint: %d %s", status, text)
 		}
 		if status, text := a.send("POST", "commit?part=checkpoints&name="+name, ""); status != http.StatusForbidden {
@@ -167,7 +170,8 @@ func TestAKeyWorksForOneWorkerOfOneAttemptUntilItsEnd(t *testing.T) {
 		"a name that no file can have": {strings.Repeat("x", 300), key, "me", http.StatusGone},
 		"a name with a zero byte":      {"x%00", key, "me", http.StatusGone},
 	} {
-		if status, text := a.sendAs(c.task, c.key, c.worker, "POST", "output?offset=0", strings.NewReader("x")); status != c.want || strings.Contains(text, a.l.cfg.Dir) {
+		if status, text := a.sendAs(c.task, c.key, c.worker, "POST", "output?offset=0", strings.NewReader("x")); status != c.want ||
+			strings.Contains(text, a.l.cfg.Dir) {
 			t.Errorf("%s: %d %s, want %d", what, status, text, c.want)
 		}
 	}
@@ -198,7 +202,8 @@ func TestEndlessMessagesAreRefused(t *testing.T) {
 			t.Errorf("%s: %d %s", action, status, text)
 		}
 	}
-	if status, _ := a.sendAs(a.task.Name, a.task.Key, "me", "POST", "output?offset=0", io.LimitReader(zeros{}, PieceSize+1)); status != http.StatusOK {
+	if status, _ := a.sendAs(a.task.Name, a.task.Key, "me", "POST",
+		"output?offset=0", io.LimitReader(zeros{}, PieceSize+1)); status != http.StatusOK {
 		t.Errorf("output: %d", status)
 	}
 	if info, err := os.Stat(a.task.Spec.Output); err != nil || info.Size() != PieceSize {

@@ -141,7 +141,8 @@ func (l *Launcher) Start(_ context.Context, spec launcher.Spec) (launcher.Handle
 	l.forget()
 	random := make([]byte, 36)
 	_, _ = rand.Read(random) // never fails
-	d := description{Name: fmt.Sprintf("tunemesh-%d-%s", spec.Elsewhere.Fence, hex.EncodeToString(random[:4])), Key: hex.EncodeToString(random[4:]), Spec: spec}
+	d := description{Name: fmt.Sprintf("tunemesh-%d-%s", spec.Elsewhere.Fence, hex.EncodeToString(random[:4])),
+		Key: hex.EncodeToString(random[4:]), Spec: spec}
 	// The list comes first: a task that is not in it has never been submitted.
 	err := atomicfile.WriteFile(filepath.Join(l.cfg.Dir, "tasks", d.Name), []byte(spec.Dir), 0o600)
 	if err == nil {
@@ -171,7 +172,8 @@ func (l *Launcher) Find(dir string) (launcher.Handle, error) {
 func (l *Launcher) open(h launcher.Handle) (*task, error) {
 	var name string
 	if h.Launcher != l.Name() || h.Version != handleVersion {
-		return nil, fmt.Errorf("remote: the stage was started by the launcher %s, version %d, but this agent uses %s, version %d: restart the agent with --launcher %s until the stage has ended", h.Launcher, h.Version, l.Name(), handleVersion, h.Launcher)
+		return nil, fmt.Errorf("remote: the stage was started by the launcher %s, version %d, but this agent uses %s, version %d: restart the agent with --launcher %s until the stage has ended",
+			h.Launcher, h.Version, l.Name(), handleVersion, h.Launcher)
 	}
 	if err := json.Unmarshal(h.Data, &name); err != nil {
 		return nil, fmt.Errorf("remote: handle: %w", err)

@@ -64,7 +64,8 @@ func (l *Launcher) openRelay() (*relay, error) {
 	if err != nil {
 		return nil, fmt.Errorf("remote: listen for requests to models: %w", err)
 	}
-	r := &relay{address: listener.Addr().String(), ended: make(chan struct{}), queues: map[string]chan Request{}, waiting: map[string]chan reply{}}
+	r := &relay{address: listener.Addr().String(), ended: make(chan struct{}),
+		queues: map[string]chan Request{}, waiting: map[string]chan reply{}}
 	if err := atomicfile.WriteFile(path, []byte(r.address), 0o600); err != nil {
 		return nil, errors.Join(fmt.Errorf("remote: %w", err), listener.Close())
 	}

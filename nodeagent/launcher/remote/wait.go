@@ -134,7 +134,8 @@ func (l *Launcher) follow(ctx context.Context, t *task, states chan<- State) {
 		e := t.Spec.Elsewhere
 		err := l.backend.Submit(ctx, Task{
 			Name: t.Name, Ticket: Ticket{Server: "https://" + l.address, Task: t.Name, Pin: l.pin, Key: t.Key}.String(),
-			Job: e.Job, Stage: e.Stage, Attempt: e.Attempt, Fence: e.Fence, CPUCores: e.CPUCores, MemoryBytes: e.MemoryBytes, GPUs: e.GPUs, Priority: e.Priority,
+			Job: e.Job, Stage: e.Stage, Attempt: e.Attempt, Fence: e.Fence,
+			CPUCores: e.CPUCores, MemoryBytes: e.MemoryBytes, GPUs: e.GPUs, Priority: e.Priority,
 		})
 		var fault *contract.Error
 		switch {

@@ -66,6 +66,7 @@ func run(ctx context.Context, c pretrain.Config) error {
 	if err != nil {
 		return errors.Join(err, ctx.Err())
 	}
-	fmt.Printf("%s: %d parameters, %d tokens, held-out loss %.3f nats, perplexity %.1f\n", c.Name, report.Parameters, report.Tokens, report.HeldOutLoss, report.HeldOutPerplexity)
+	fmt.Printf("%s: %d parameters, %d tokens, held-out loss %.3f nats, perplexity %.1f\n",
+		c.Name, report.Parameters, report.Tokens, report.HeldOutLoss, report.HeldOutPerplexity)
 	return nil
 }

@@ -125,7 +125,8 @@ func meaningful(r rune) rune {
 // and 2, and the grades A- and A.
 func LabelKey(label string) string {
 	key := Fold(label)
-	if whole, zeros, ok := strings.Cut(key, "."); ok && zeros != "" && strings.Trim(zeros, "0") == "" && whole != "" && strings.Trim(strings.TrimPrefix(whole, "-"), "0123456789") == "" {
+	if whole, zeros, ok := strings.Cut(key, "."); ok && zeros != "" && strings.Trim(zeros, "0") == "" &&
+		whole != "" && strings.Trim(strings.TrimPrefix(whole, "-"), "0123456789") == "" {
 		key = whole
 	}
 	words := strings.Trim(key, "_-")

@@ -21,7 +21,8 @@ type result[O any] struct {
 // workers goroutines. It calls sink on the results one at a time and in order, in the
 // caller's goroutine. Map stops at the first error, or when ctx is cancelled, and
 // returns that error. All its goroutines have ended when it returns.
-func Map[I, O any](ctx context.Context, workers int, source func(yield func(I) error) error, work func(I) (O, error), sink func(O) error) error {
+func Map[I, O any](ctx context.Context, workers int,
+	source func(yield func(I) error) error, work func(I) (O, error), sink func(O) error) error {
 	outer := ctx
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup

@@ -22,7 +22,8 @@ func numberAt(text string, i int) (Match, bool) {
 	if i > 0 {
 		before := text[i-1]
 		// It is part of something longer: a word, a reference, an amount, a date.
-		if isLetter(before) || isDigit(before) || before >= utf8.RuneSelf && isDigit(text[i]) && letterBefore(text, i) || before == '_' || before == '#' || before == '-' || before == '/' || before == '$' {
+		if isLetter(before) || isDigit(before) || before >= utf8.RuneSelf && isDigit(text[i]) && letterBefore(text, i) ||
+			before == '_' || before == '#' || before == '-' || before == '/' || before == '$' {
 			return Match{}, false
 		}
 		if (before == '.' || before == ',') && i > 1 && isDigit(text[i-2]) {
@@ -164,7 +165,8 @@ func luhn(digits []byte) bool {
 
 // ssn finds ddd-dd-dddd, except numbers that are never issued.
 func ssn(text string, g []group) (end int, ok bool) {
-	if len(g) < 3 || g[0].size() != 3 || g[1].size() != 2 || g[2].size() != 4 || g[1].separator != g[2].separator || g[1].separator != "-" && g[1].separator != " " || !ends(text, g[2].end) {
+	if len(g) < 3 || g[0].size() != 3 || g[1].size() != 2 || g[2].size() != 4 ||
+		g[1].separator != g[2].separator || g[1].separator != "-" && g[1].separator != " " || !ends(text, g[2].end) {
 		return 0, false
 	}
 	area := text[g[0].start:g[0].end]

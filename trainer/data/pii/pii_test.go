@@ -126,7 +126,8 @@ func FuzzFind(f *testing.F) {
 
 func BenchmarkRedact(b *testing.B) {
 	plain := "Hello, I ordered a lamp two weeks ago (order #98538) and it still has not been sent. Please check."
-	for _, c := range []struct{ name, text string }{{"plain", plain}, {"found", plain + " You can reach me at a.brown@example.com or 212-555-0123."}} {
+	for _, c := range []struct{ name, text string }{{"plain", plain},
+		{"found", plain + " You can reach me at a.brown@example.com or 212-555-0123."}} {
 		b.Run(c.name, func(b *testing.B) {
 			b.SetBytes(int64(len(c.text)))
 			var counts pii.Counts

@@ -88,7 +88,8 @@ func Example(cell string) string {
 }
 
 func (s *columnStats) column() Column {
-	c := Column{Name: s.name, Filled: s.filled, Distinct: len(s.values), MoreValues: s.more, MaxBytes: s.longest, Numeric: s.filled > 0 && !s.notNumeric, Examples: s.examples,
+	c := Column{Name: s.name, Filled: s.filled, Distinct: len(s.values), MoreValues: s.more,
+		MaxBytes: s.longest, Numeric: s.filled > 0 && !s.notNumeric, Examples: s.examples,
 		json: s.filled > 0 && !s.notJSON, chat: s.chat, whole: s.whole, python: s.python, layout: s.layout, rowsIn: s.rowsIn, headers: s.named}
 	if s.filled > 0 {
 		c.MeanBytes = float64(s.bytes) / float64(s.filled)

@@ -9,7 +9,8 @@ import (
 
 // textPairs are names of two columns that only make sense together, as in data for inference between
 // sentences and for paraphrases.
-var textPairs = [][2]string{{"premise", "hypothesis"}, {"sentence1", "sentence2"}, {"question1", "question2"}, {"text1", "text2"}, {"sentencea", "sentenceb"}, {"texta", "textb"}}
+var textPairs = [][2]string{{"premise", "hypothesis"}, {"sentence1", "sentence2"},
+	{"question1", "question2"}, {"text1", "text2"}, {"sentencea", "sentenceb"}, {"texta", "textb"}}
 
 // refusePair returns an error if a classification has two texts and the config does not choose one.
 func (f finder) refusePair() error {

@@ -23,7 +23,9 @@ var (
 
 // saysTrueOrFalse reports whether a column has only true and false.
 func saysTrueOrFalse(c *Column) bool {
-	return c.Filled > 0 && !c.MoreValues && c.Distinct <= 2 && !slices.ContainsFunc(c.Examples, func(v string) bool { return !strings.EqualFold(v, "true") && !strings.EqualFold(v, "false") })
+	return c.Filled > 0 && !c.MoreValues && c.Distinct <= 2 && !slices.ContainsFunc(c.Examples, func(v string) bool {
+		return !strings.EqualFold(v, "true") && !strings.EqualFold(v, "false")
+	})
 }
 
 // judgment returns the column that tells good answers from bad ones, or nil.
@@ -100,7 +102,8 @@ func (f finder) prompts(roles Roles) int {
 	}
 	for i := range f.columns {
 		c := &f.columns[i]
-		if c.chat && c.Name != roles.Target.Column && c.Name != roles.Rejected.Column && slices.Contains([]string{"messages", "conversations", "conversation", "prompt"}, plainName(c.Name)) {
+		if c.chat && c.Name != roles.Target.Column && c.Name != roles.Rejected.Column &&
+			slices.Contains([]string{"messages", "conversations", "conversation", "prompt"}, plainName(c.Name)) {
 			// A dataset with whole conversations as answers can repeat the chosen one as messages.
 			if answer := f.first(roles.Target.Column); answer == nil || !answer.whole || plainName(c.Name) == "prompt" {
 				return i
@@ -126,10 +129,12 @@ func (p *Profile) preference() (out []Warning) {
 	}
 	const only = "to learn which answers are better, set the task to preference"
 	if c := p.rejected(); c != nil && !p.Roles.use(c.Name) {
-		out = append(out, Warning{Code: "PREFERENCE_DATA", Column: c.Name, Message: fmt.Sprintf("the file has chosen and rejected answers: the chosen ones are learned, %q is not used", c.Name), Hint: only})
+		out = append(out, Warning{Code: "PREFERENCE_DATA", Column: c.Name,
+			Message: fmt.Sprintf("the file has chosen and rejected answers: the chosen ones are learned, %q is not used", c.Name), Hint: only})
 	}
 	if c := p.marks(); c != nil {
-		out = append(out, Warning{Code: "PREFERENCE_DATA", Column: c.Name, Message: fmt.Sprintf("%q tells good answers from bad ones, but all of them are learned", c.Name), Hint: only})
+		out = append(out, Warning{Code: "PREFERENCE_DATA", Column: c.Name,
+			Message: fmt.Sprintf("%q tells good answers from bad ones, but all of them are learned", c.Name), Hint: only})
 	}
 	return out
 }

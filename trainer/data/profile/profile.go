@@ -79,7 +79,7 @@ type Roles struct {
 	Tools   Role `json:"tools,omitzero"`   // the tools that the assistant can call
 
 	// Only for the task preference, one of them.
-	Rejected Role `json:"rejected,omitzero"` // worse answers than those in Target
+	Rejected Role `json:"rejected,omitzero"`  // worse answers than those in Target
 	Judgment Role `json:"judgement,omitzero"` // whether the answers in Target are good: true or false
 
 	// Split tells which rows are for training, validation and test; see SplitOf.

@@ -44,7 +44,9 @@ func Read(ctx context.Context, source contract.File, c contract.Config, progress
 	}
 	p.Bytes, p.SHA256 = info.Size(), sum
 	if source.SHA256 != "" && source.SHA256 != p.SHA256 {
-		return p, &contract.Error{Class: contract.ClassTransient, Code: "CHANGED_INPUT", File: nameOf(source), Message: fmt.Sprintf("the file has SHA-256 %s, but the uploaded file has %s", p.SHA256, source.SHA256), Hint: "the copy on this node is damaged; the next attempt downloads it again"}
+		return p, &contract.Error{Class: contract.ClassTransient, Code: "CHANGED_INPUT", File: nameOf(source),
+			Message: fmt.Sprintf("the file has SHA-256 %s, but the uploaded file has %s", p.SHA256, source.SHA256),
+			Hint:    "the copy on this node is damaged; the next attempt downloads it again"}
 	}
 	return p.understand(c)
 }

@@ -47,7 +47,8 @@ func newFinder(c contract.Config, file string, columns []Column) (finder, error)
 		*named.index = i
 	}
 	if f.text >= 0 && f.text == f.label {
-		return f, &contract.Error{Class: contract.ClassConfig, Code: "SAME_COLUMN", Message: "text_column and label_column name the same column", Column: f.names[f.text], Field: "label_column", Hint: "the columns are: " + table.List(f.names)}
+		return f, &contract.Error{Class: contract.ClassConfig, Code: "SAME_COLUMN", Message: "text_column and label_column name the same column",
+			Column: f.names[f.text], Field: "label_column", Hint: "the columns are: " + table.List(f.names)}
 	}
 	return f, nil
 }
@@ -234,7 +235,8 @@ func (f finder) find(field, role, task string, h hints, content func(Column) flo
 		case role == "input" && b.MeanBytes > 2*a.MeanBytes:
 			best, other = all[1], f.names[all[0].index]
 		default:
-			return Role{}, f.refuse(field, "AMBIGUOUS_COLUMN", fmt.Sprintf("the columns %q and %q fit equally well as the %s for the task %s", f.names[best.index], other, role, task))
+			return Role{}, f.refuse(field, "AMBIGUOUS_COLUMN",
+				fmt.Sprintf("the columns %q and %q fit equally well as the %s for the task %s", f.names[best.index], other, role, task))
 		}
 		return Role{f.names[best.index], 0.5, fmt.Sprintf("its texts are longer than those in %q, which also fits", other)}, nil
 	}

@@ -104,7 +104,8 @@ func (f finder) taskOfValues() (task, why string, err error) {
 
 // numbers returns a column with scores next to texts that have no name of their own, or nil.
 func (f finder) numbers() *Column {
-	if c := f.first("score", "rating", "stars", "grade", "label", "target"); c != nil && c.Numeric && !looksLikeLabels(c) && f.first("text", "content") == nil {
+	if c := f.first("score", "rating", "stars", "grade", "label", "target"); c != nil &&
+		c.Numeric && !looksLikeLabels(c) && f.first("text", "content") == nil {
 		return c
 	}
 	return nil

@@ -28,9 +28,12 @@ func (p Profile) Unused() (names []string) {
 func (p Profile) split() string {
 	for _, c := range p.Columns {
 		has := func(names ...string) bool {
-			return slices.ContainsFunc(c.Examples, func(value string) bool { return slices.Contains(names, strings.ToLower(strings.TrimSpace(value))) })
+			return slices.ContainsFunc(c.Examples, func(value string) bool {
+				return slices.Contains(names, strings.ToLower(strings.TrimSpace(value)))
+			})
 		}
-		if c.Distinct <= maxExamples && !p.Roles.use(c.Name) && has("train", "training") && has("test", "testing", "validation", "valid", "val", "dev", "eval") {
+		if c.Distinct <= maxExamples && !p.Roles.use(c.Name) && has("train", "training") &&
+			has("test", "testing", "validation", "valid", "val", "dev", "eval") {
 			return c.Name
 		}
 	}
@@ -40,7 +43,8 @@ func (p Profile) split() string {
 // Media returns the first unused column whose name says that it holds images, sound or films.
 func (p Profile) Media() string {
 	for _, c := range p.Columns {
-		if name := strings.TrimSuffix(strings.ToLower(c.Name), "s"); c.Filled > 0 && !p.Roles.use(c.Name) && slices.Contains([]string{"image", "audio", "video"}, name) {
+		if name := strings.TrimSuffix(strings.ToLower(c.Name), "s"); c.Filled > 0 &&
+			!p.Roles.use(c.Name) && slices.Contains([]string{"image", "audio", "video"}, name) {
 			return c.Name
 		}
 	}
@@ -49,5 +53,6 @@ func (p Profile) Media() string {
 
 // use reports whether a role uses the column.
 func (r Roles) use(column string) bool {
-	return slices.ContainsFunc([]Role{r.Input, r.Target, r.Context, r.Messages, r.System, r.History, r.Tools, r.Rejected, r.Judgment, r.Split}, func(r Role) bool { return r.Column == column })
+	return slices.ContainsFunc([]Role{r.Input, r.Target, r.Context, r.Messages, r.System, r.History,
+		r.Tools, r.Rejected, r.Judgment, r.Split}, func(r Role) bool { return r.Column == column })
 }

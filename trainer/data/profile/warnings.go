@@ -19,7 +19,8 @@ func (p *Profile) converted() {
 	case table.UTF16:
 		p.warn("CONVERTED", "", "the file is encoded as UTF-16 and is read as such", "")
 	case table.Windows1252:
-		p.warn("CONVERTED", "", "the file is not UTF-8; it is read as Windows-1252 (Latin-1), because its letters are those of a Western European language", "if words look wrong, convert the file to UTF-8 yourself")
+		p.warn("CONVERTED", "", "the file is not UTF-8; it is read as Windows-1252 (Latin-1), because its letters are those of a Western European language",
+			"if words look wrong, convert the file to UTF-8 yourself")
 	}
 	if p.Format.LiteralQuotes {
 		p.warn("LITERAL_QUOTES", "", "quotes are taken as part of the texts, because they do not enclose whole cells", "")
@@ -28,7 +29,8 @@ func (p *Profile) converted() {
 		p.warn("TYPE_ROWS", "", "rows 2 and 3 hold the types of the columns, as Orange writes them, and are skipped", "")
 	}
 	if p.Format.NoHeader {
-		p.warn("NO_HEADER", "", "the first row is data, so the columns are called "+table.List(p.names()), "insert a first row with the column names if you want others")
+		p.warn("NO_HEADER", "", "the first row is data, so the columns are called "+table.List(p.names()),
+			"insert a first row with the column names if you want others")
 	}
 }
 
@@ -104,21 +106,26 @@ func (p *Profile) names() []string {
 func (p *Profile) doubts() (out []Warning) {
 	for _, r := range p.Roles.All() {
 		if r.Confidence < 0.6 {
-			out = append(out, Warning{Code: "UNSURE_COLUMN", Column: r.Column, Message: r.Describe(), Hint: "if this is wrong, set the column in the job's config"})
+			out = append(out,
+				Warning{Code: "UNSURE_COLUMN", Column: r.Column, Message: r.Describe(), Hint: "if this is wrong, set the column in the job's config"})
 		}
 	}
 	out = append(out, p.preference()...)
 	if n := p.repeatedHeaders(); n > 0 {
-		out = append(out, Warning{Code: "REPEATED_HEADER", Message: fmt.Sprintf("%d rows repeat the column names, as when files are joined", n), Hint: "delete these rows"})
+		out = append(out, Warning{Code: "REPEATED_HEADER",
+			Message: fmt.Sprintf("%d rows repeat the column names, as when files are joined", n), Hint: "delete these rows"})
 	}
 	for _, c := range p.Columns {
 		if words := len(strings.Fields(c.Name)); words > 8 || len(c.Name) > 80 {
-			out = append(out, Warning{Code: "HEADER_LOOKS_LIKE_DATA", Message: fmt.Sprintf("the column name %q looks like data: the first row must contain the column names", Example(c.Name))})
+			out = append(out, Warning{Code: "HEADER_LOOKS_LIKE_DATA",
+				Message: fmt.Sprintf("the column name %q looks like data: the first row must contain the column names", Example(c.Name))})
 			break
 		}
 	}
 	if split := p.split(); split != "" {
-		out = append(out, Warning{Code: "UNUSED_DATA", Column: split, Message: fmt.Sprintf("the column %q has no effect: the job chooses its own test rows, and also trains on rows that this column keeps from the training", split), Hint: "to divide the rows as it says, call the column split"})
+		out = append(out,
+			Warning{Code: "UNUSED_DATA", Column: split, Message: fmt.Sprintf("the column %q has no effect: the job chooses its own test rows, and also trains on rows that this column keeps from the training", split),
+				Hint: "to divide the rows as it says, call the column split"})
 	}
 	return out
 }

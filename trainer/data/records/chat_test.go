@@ -27,10 +27,11 @@ func chats(t *testing.T, data, config string) ([]records.Record, error) {
 		t.Fatal(err)
 	}
 	var all []records.Record
-	err = records.Map(context.Background(), s, func(batch []records.Record) ([]records.Record, error) { return batch, nil }, func(batch []records.Record) error {
-		all = append(all, batch...)
-		return nil
-	})
+	err = records.Map(context.Background(), s,
+		func(batch []records.Record) ([]records.Record, error) { return batch, nil }, func(batch []records.Record) error {
+			all = append(all, batch...)
+			return nil
+		})
 	return all, err
 }
 
@@ -69,15 +70,19 @@ func TestEveryFieldOfAConversationIsUsed(t *testing.T) {
 		"tool calls": {`{"messages":[{"role":"user","content":"Q"},{"role":"assistant","content":null,"tool_calls":[{"id":"c1","type":"function","function":{"name":"stock","arguments":"{\"item\":\"bell\", \"n\":1.50}"}}]},{"role":"tool","tool_call_id":"c1","content":"7"},{"role":"assistant","content":"A"}]}`,
 			[]records.Message{user("Q"), {Role: "assistant", ToolCalls: calls}, {Role: "tool", Content: "7", ToolCallID: "c1"}, assistant("A")}},
 		"Anthropic's blocks": {`{"messages":[{"role":"user","content":"Q"},{"role":"assistant","content":[{"type":"text","text":"Let me look."},{"type":"tool_use","id":"c1","name":"stock","input":{"item":"bell", "n":1.50}}]},{"role":"user","content":[{"type":"tool_result","tool_use_id":"c1","content":[{"type":"text","text":"7"}]},{"type":"text","text":"Well?"}]},{"role":"assistant","content":[{"type":"text","text":"A"}]}]}`,
-			[]records.Message{user("Q"), {Role: "assistant", Content: "Let me look.", ToolCalls: calls}, {Role: "tool", Content: "7", ToolCallID: "c1"}, user("Well?"), assistant("A")}},
+			[]records.Message{user("Q"), {Role: "assistant", Content: "Let me look.", ToolCalls: calls},
+				{Role: "tool", Content: "7", ToolCallID: "c1"}, user("Well?"), assistant("A")}},
 		"several calls in ShareGPT": {`{"conversations":[{"from":"human","value":"Q"},{"from":"function_call","value":"[{\"name\":\"a\",\"arguments\":{}}, {\"name\":\"b\",\"arguments\":{}}]"},{"from":"observation","value":"7"},{"from":"gpt","value":"A"}]}`,
-			[]records.Message{user("Q"), {Role: "assistant", ToolCalls: `[{"id":"call00000","type":"function","function":{"name":"a","arguments":{}}},{"id":"call00001","type":"function","function":{"name":"b","arguments":{}}}]`}, {Role: "tool", Content: "7"}, assistant("A")}},
+			[]records.Message{user("Q"), {Role: "assistant", ToolCalls: `[{"id":"call00000","type":"function","function":{"name":"a","arguments":{}}},{"id":"call00001","type":"function","function":{"name":"b","arguments":{}}}]`},
+				{Role: "tool", Content: "7"}, assistant("A")}},
 		"capital letters": {`{"messages":[{"Role":"User","Content":"Q"},{"Role":"Assistant","Content":"A"}]}`,
 			[]records.Message{user("Q"), assistant("A")}},
 		"a call of a function": {`{"messages":[{"role":"user","content":"Q"},{"role":"assistant","content":null,"function_call":{"name":"stock","arguments":"{\"item\":\"bell\", \"n\":1.50}"}},{"role":"function","name":"stock","content":"7"},{"role":"assistant","content":"A"}]}`,
-			[]records.Message{user("Q"), {Role: "assistant", ToolCalls: strings.Replace(calls, "c1", "call00000", 1)}, {Role: "tool", Content: "7", Name: "stock"}, assistant("A")}},
+			[]records.Message{user("Q"), {Role: "assistant", ToolCalls: strings.Replace(calls, "c1", "call00000", 1)},
+				{Role: "tool", Content: "7", Name: "stock"}, assistant("A")}},
 		"ShareGPT's call": {`{"conversations":[{"from":"human","value":"Q"},{"from":"function_call","value":"{\"name\":\"stock\",\"arguments\":{\"item\":\"bell\", \"n\":1.50}}"},{"from":"observation","value":"7"},{"from":"gpt","value":"A"}]}`,
-			[]records.Message{user("Q"), {Role: "assistant", ToolCalls: strings.Replace(calls, "c1", "call00000", 1)}, {Role: "tool", Content: "7"}, assistant("A")}},
+			[]records.Message{user("Q"), {Role: "assistant", ToolCalls: strings.Replace(calls, "c1", "call00000", 1)},
+				{Role: "tool", Content: "7"}, assistant("A")}},
 		"an answer column": {`{"messages":[{"role":"user","content":"Q"}],"answer":" A "}`,
 			[]records.Message{user("Q"), assistant(" A ")}},
 		"an answer column with messages": {`{"messages":[{"role":"user","content":"Q"}],"completion":[{"role":"assistant","content":"A"}]}`,
@@ -98,7 +103,8 @@ func TestEveryFieldOfAConversationIsUsed(t *testing.T) {
 			t.Errorf("%s: %v\n got %+v\nwant %+v", name, err, all, c.want)
 			continue
 		}
-		if r := all[0]; r.NoInput || r.NoTarget || (len(r.Unused) > 0) != slices.Contains([]string{"a greeting", "a last question without an answer"}, name) {
+		if r := all[0]; r.NoInput || r.NoTarget ||
+			(len(r.Unused) > 0) != slices.Contains([]string{"a greeting", "a last question without an answer"}, name) {
 			t.Errorf("%s: %+v", name, r)
 		}
 	}
@@ -156,9 +162,11 @@ func TestWrongToolsAreRefusedWithTheirFormat(t *testing.T) {
 func TestConversationsWithoutAUseAreRefusedWithTheReason(t *testing.T) {
 	answer := `,{"role":"assistant","content":"A"}]}`
 	for want, data := range map[string]string{
-		`message 1 of 2 contains "image_url", but only text`:          `{"messages":[{"role":"user","content":[{"type":"image_url","image_url":{"url":"x"}}]}` + answer,
-		`message 1 of 2 contains "image", but only text`:              `{"messages":[{"role":"user","content":[{"image":"x.png"},{"text":"Q"}]}` + answer,
-		`message 1 of 2 contains "functionCall", but only text`:       `{"contents":[{"role":"user","parts":[{"functionCall":{"name":"f"}}]}` + answer,
+		`message 1 of 2 contains "image_url", but only text`: `{"messages":[{"role":"user","content":[{"type":"image_url","image_url":{"url":"x"}}]}` + answer,
+		`message 1 of 2 contains "image", but only text`: `{"messages":[{"role":"user","content":[{"image":"x.png"},{"text":"Q"}]}` +
+			answer,
+		`message 1 of 2 contains "functionCall", but only text`: `{"contents":[{"role":"user","parts":[{"functionCall":{"name":"f"}}]}` +
+			answer,
 		`message 1 of 2 contains "images", but only text`:             `{"messages":[{"role":"user","content":"Q","images":["x.png"]}` + answer,
 		`message 1 of 2 has the unknown role "narrator"`:              `{"messages":[{"role":"narrator","content":"Q"}` + answer,
 		`message 2 of 3 has the weight 0.5; want 0 (not trained on)`:  `{"messages":[{"role":"user","content":"Q"},{"role":"assistant","content":"B","weight":0.5}` + answer,
@@ -168,7 +176,8 @@ func TestConversationsWithoutAUseAreRefusedWithTheReason(t *testing.T) {
 		"turn 1 of 1 has 1 texts, want a question and its answer":     `{"instruction":"Q","output":"A","history":[["x"]]}`,
 	} {
 		_, err := chats(t, data, `{"task":"chat"}`)
-		if f := contract.AsError(err); err == nil || f.Code != "BAD_MESSAGES" || f.Row != 1 || f.Column == "" || !strings.HasPrefix(f.Message, want) {
+		if f := contract.AsError(err); err == nil || f.Code != "BAD_MESSAGES" ||
+			f.Row != 1 || f.Column == "" || !strings.HasPrefix(f.Message, want) {
 			t.Errorf("%s: %v", want, err)
 		}
 	}
@@ -176,7 +185,8 @@ func TestConversationsWithoutAUseAreRefusedWithTheReason(t *testing.T) {
 
 func TestFieldsWithoutEffectAreNamed(t *testing.T) {
 	all, err := chats(t, `{"messages":[{"role":"user","content":"Q","name":"Ann","mask":true},{"role":"assistant","content":"A"}],"answer":"B"}`, `{"task":"chat"}`)
-	if want := []string{`"mask"`, `"name"`, `the column "answer", because the conversation has its own last answer`}; err != nil || !reflect.DeepEqual(all[0].Unused, want) {
+	if want := []string{`"mask"`, `"name"`, `the column "answer", because the conversation has its own last answer`}; err != nil ||
+		!reflect.DeepEqual(all[0].Unused, want) {
 		t.Errorf("%v, %+v", err, all)
 	}
 }
@@ -189,7 +199,8 @@ func TestConversationsAreRedactedConsistently(t *testing.T) {
 		t.Fatal(err)
 	}
 	text, _ := json.Marshal(all[0].Messages)
-	if strings.Contains(string(text), "ann@") || strings.Count(string(text), "[EMAIL]") != 4 || all[0].PII.Total() != 5 || all[0].Target != "Sent to [EMAIL]." {
+	if strings.Contains(string(text), "ann@") || strings.Count(string(text), "[EMAIL]") != 4 ||
+		all[0].PII.Total() != 5 || all[0].Target != "Sent to [EMAIL]." {
 		t.Errorf("%s, %v", text, all[0].PII)
 	}
 }
@@ -207,7 +218,8 @@ func TestTheTargetOfAnExtractionStays(t *testing.T) {
 func TestAnAddressInMostRowsIsNotPersonal(t *testing.T) {
 	var data strings.Builder
 	for _, name := range []string{"ann", "bob", "cem", "dora", "eve", "finn"} {
-		data.WriteString(`{"question":"Where do I write to, I am ` + name + `@example.org?","answer":"To lamps@shop.example.com, ` + name + `."}` + "\n")
+		data.WriteString(`{"question":"Where do I write to, I am ` + name +
+			`@example.org?","answer":"To lamps@shop.example.com, ` + name + `."}` + "\n")
 	}
 	for _, r := range readFile(t, "x.jsonl", data.String(), `{"task":"qa","preprocessing":{"pii":"redact"}}`) {
 		if !strings.HasSuffix(r.Input, "I am [EMAIL]?") || !strings.Contains(r.Target, "lamps@shop.example.com") || r.PII.Total() != 1 {

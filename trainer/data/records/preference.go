@@ -23,7 +23,8 @@ func (s *Source) preference(in *raw, out *Record) error {
 	for _, part := range []struct {
 		role profile.Role
 		text string
-	}{{roles.Input, in.input}, {roles.Messages, in.messages}, {roles.Target, in.target}, {roles.Rejected, in.rejected}, {roles.Judgment, in.judgment}} {
+	}{{roles.Input, in.input}, {roles.Messages, in.messages}, {roles.Target, in.target},
+		{roles.Rejected, in.rejected}, {roles.Judgment, in.judgment}} {
 		if part.role.Column != "" && (clean.Blank(part.text) || empty(json.RawMessage(part.text))) {
 			return s.incomplete(in.row, part.role.Column, "the value is missing")
 		}
@@ -74,7 +75,8 @@ func (s *Source) preference(in *raw, out *Record) error {
 		case "false":
 			out.Judged = sample.Bad
 		default:
-			return s.incomplete(in.row, roles.Judgment.Column, fmt.Sprintf("the value is %.20q, want true for a good answer or false for a bad one", in.judgment))
+			return s.incomplete(in.row, roles.Judgment.Column,
+				fmt.Sprintf("the value is %.20q, want true for a good answer or false for a bad one", in.judgment))
 		}
 	}
 	return nil
@@ -191,7 +193,9 @@ func (c *conversation) divide(answer, worse []Message, paired bool) (prompt, a, 
 		return nil, nil, nil
 	}
 	for _, m := range c.messages { // a prompt of its own should only repeat the beginning
-		if !slices.ContainsFunc(answer[:n], func(known Message) bool { return strings.TrimSpace(known.Content) == strings.TrimSpace(m.Content) }) {
+		if !slices.ContainsFunc(answer[:n], func(known Message) bool {
+			return strings.TrimSpace(known.Content) == strings.TrimSpace(m.Content)
+		}) {
 			c.ignore("the prompt, because the answers are whole conversations without it")
 			break
 		}

@@ -32,7 +32,8 @@ func TestEveryFormatOfPreferenceDataGivesTheSameAnswers(t *testing.T) {
 			continue
 		}
 		r := all[0]
-		if want := append(c.prompt, assistant(" A ")); !reflect.DeepEqual(r.Messages, want) || r.Answer != len(c.prompt) || !reflect.DeepEqual(r.Rejected, []records.Message{assistant("B\n")}) || len(r.Unused) > 0 {
+		if want := append(c.prompt, assistant(" A ")); !reflect.DeepEqual(r.Messages, want) || r.Answer != len(c.prompt) ||
+			!reflect.DeepEqual(r.Rejected, []records.Message{assistant("B\n")}) || len(r.Unused) > 0 {
 			t.Errorf("%s:\n got %+v from %d, and %+v; unused %q\nwant %+v", name, r.Messages, r.Answer, r.Rejected, r.Unused, want)
 		}
 	}
@@ -41,10 +42,12 @@ func TestEveryFormatOfPreferenceDataGivesTheSameAnswers(t *testing.T) {
 func TestMarkedAnswersAreGoodOrBad(t *testing.T) {
 	for _, data := range []string{
 		`{"prompt":"Q","completion":"A","label":true}` + "\n" + `{"prompt":"Q","completion":"B","label":false}`,
-		`{"messages":[{"role":"user","content":"Q"},{"role":"assistant","content":"A"}],"label":true}` + "\n" + `{"messages":[{"role":"user","content":"Q"},{"role":"assistant","content":"B"}],"label":false}`,
+		`{"messages":[{"role":"user","content":"Q"},{"role":"assistant","content":"A"}],"label":true}` + "\n" +
+			`{"messages":[{"role":"user","content":"Q"},{"role":"assistant","content":"B"}],"label":false}`,
 	} {
 		all, err := chats(t, data, `{}`)
-		if err != nil || len(all) != 2 || all[0].Judged != "good" || all[1].Judged != "bad" || all[1].Answer != 1 || all[1].Target != "B" || all[0].Group != all[1].Group {
+		if err != nil || len(all) != 2 || all[0].Judged != "good" || all[1].Judged != "bad" ||
+			all[1].Answer != 1 || all[1].Target != "B" || all[0].Group != all[1].Group {
 			t.Errorf("%v, %+v", err, all)
 		}
 	}

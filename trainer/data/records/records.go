@@ -138,7 +138,8 @@ func (s *Source) read(yield func([]raw) error) error {
 		if err != nil {
 			return err
 		}
-		r := raw{index: index, row: rows.Row(), input: cell(cells, input), target: cell(cells, target), context: cell(cells, context), messages: cell(cells, messages),
+		r := raw{index: index, row: rows.Row(), input: cell(cells, input),
+			target: cell(cells, target), context: cell(cells, context), messages: cell(cells, messages),
 			system: cell(cells, system), history: cell(cells, history), tools: cell(cells, tools),
 			rejected: cell(cells, rejected), judgment: cell(cells, judgment), split: cell(cells, split)}
 		for _, c := range cells { // a cell keeps its whole row in memory

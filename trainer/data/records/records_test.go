@@ -58,10 +58,11 @@ func readWith(t *testing.T, file, data, config string, workers int) []records.Re
 	}
 	s.Workers = workers
 	var all []records.Record
-	err = records.Map(context.Background(), s, func(batch []records.Record) ([]records.Record, error) { return batch, nil }, func(batch []records.Record) error {
-		all = append(all, batch...)
-		return nil
-	})
+	err = records.Map(context.Background(), s,
+		func(batch []records.Record) ([]records.Record, error) { return batch, nil }, func(batch []records.Record) error {
+			all = append(all, batch...)
+			return nil
+		})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -87,7 +87,8 @@ func TestReadFileReadsLinesLongerThanTheBuffer(t *testing.T) {
 }
 
 func FuzzReader(f *testing.F) {
-	f.Add(sample.Append(nil, &sample.Sample{Row: 2, Input: "a\n\"b\"", Target: "ü", Tokens: []int32{1, 2}, Loss: [][2]int{{1, 2}}, PromptTokens: 1}))
+	f.Add(sample.Append(nil,
+		&sample.Sample{Row: 2, Input: "a\n\"b\"", Target: "ü", Tokens: []int32{1, 2}, Loss: [][2]int{{1, 2}}, PromptTokens: 1}))
 	f.Add([]byte(`{"row":01,"input":"`))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		r := sample.NewReader(bytes.NewReader(data))
@@ -104,7 +105,8 @@ func FuzzReader(f *testing.F) {
 }
 
 func BenchmarkAppend(b *testing.B) {
-	s := sample.Sample{Row: 123456, Input: strings.Repeat("where is my order? ", 8), Target: "shipping", Tokens: make([]int32, 80), Loss: [][2]int{{70, 80}}, PromptTokens: 70}
+	s := sample.Sample{Row: 123456, Input: strings.Repeat("where is my order? ", 8),
+		Target: "shipping", Tokens: make([]int32, 80), Loss: [][2]int{{70, 80}}, PromptTokens: 70}
 	for i := range s.Tokens {
 		s.Tokens[i] = int32(i * 47)
 	}
@@ -116,7 +118,8 @@ func BenchmarkAppend(b *testing.B) {
 }
 
 func BenchmarkReader(b *testing.B) {
-	s := sample.Sample{Row: 123456, Input: strings.Repeat("where is my order? ", 8), Target: "shipping", Tokens: make([]int32, 80), Loss: [][2]int{{70, 80}}, PromptTokens: 70}
+	s := sample.Sample{Row: 123456, Input: strings.Repeat("where is my order? ", 8),
+		Target: "shipping", Tokens: make([]int32, 80), Loss: [][2]int{{70, 80}}, PromptTokens: 70}
 	data := bytes.Repeat(sample.Append(nil, &s), 1000)
 	b.SetBytes(int64(len(data)))
 	for b.Loop() {

@@ -61,7 +61,8 @@ func openCSV(src *source, format Format, o Options, line int64) (*csvReader, err
 // name gets the name "".
 func headerNames(cells []string, o Options) ([]string, error) {
 	if len(cells) > maxColumns {
-		return nil, headerFault(o, "TOO_MANY_COLUMNS", fmt.Sprintf("the header has %d columns; the maximum is %d", len(cells), maxColumns), "", hintNotATable)
+		return nil, headerFault(o, "TOO_MANY_COLUMNS",
+			fmt.Sprintf("the header has %d columns; the maximum is %d", len(cells), maxColumns), "", hintNotATable)
 	}
 	names := make([]string, len(cells))
 	seen := make(map[string]int, len(cells))
@@ -71,13 +72,15 @@ func headerNames(cells []string, o Options) ([]string, error) {
 			continue // pandas writes its index without a name
 		}
 		if first, ok := seen[name]; ok {
-			return nil, headerFault(o, "DUPLICATE_COLUMN", fmt.Sprintf("columns %d and %d have the same name", first+1, i+1), name, "rename or delete one of them")
+			return nil, headerFault(o, "DUPLICATE_COLUMN",
+				fmt.Sprintf("columns %d and %d have the same name", first+1, i+1), name, "rename or delete one of them")
 		}
 		seen[name] = i
 		names[i] = strings.Clone(name)
 	}
 	if len(seen) == 0 {
-		return nil, headerFault(o, "EMPTY_COLUMN_NAME", fmt.Sprintf("none of the %d columns has a name", len(cells)), "", "the first row must contain the column names")
+		return nil, headerFault(o, "EMPTY_COLUMN_NAME", fmt.Sprintf("none of the %d columns has a name", len(cells)),
+			"", "the first row must contain the column names")
 	}
 	return names, nil
 }
@@ -113,12 +116,14 @@ func (c *csvReader) Next() ([]string, error) {
 
 func (c *csvReader) advance() error {
 	if err := c.record(); err == io.EOF && (c.row == 1 || c.format.TypeRows && c.row == 3) {
-		return headerFault(c.o, "NO_ROWS", "the file has a header row but no data rows", "", "add data rows; if the first row is data, insert a row with the column names above it")
+		return headerFault(c.o, "NO_ROWS", "the file has a header row but no data rows", "",
+			"add data rows; if the first row is data, insert a row with the column names above it")
 	} else if err != nil {
 		return err
 	}
 	if c.row-1 > c.o.MaxRows {
-		return c.fault(-1, "TOO_MANY_ROWS", fmt.Sprintf("the file has more than %d data rows", c.o.MaxRows), "raise dataset.max_rows, or upload a part of the file")
+		return c.fault(-1, "TOO_MANY_ROWS", fmt.Sprintf("the file has more than %d data rows", c.o.MaxRows),
+			"raise dataset.max_rows, or upload a part of the file")
 	}
 	if len(c.cells) != len(c.columns) {
 		return c.ragged(len(c.cells), "")

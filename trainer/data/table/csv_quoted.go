@@ -83,7 +83,8 @@ func (c *csvReader) take(n, start int, opened int64) error {
 		return c.tooLarge(len(c.ends), opened)
 	}
 	if int64(len(c.rec)) > maxRowBytes+c.o.MaxCellBytes {
-		return c.fault(-1, "ROW_TOO_LARGE", fmt.Sprintf("the row is larger than %d bytes", maxRowBytes), fmt.Sprintf("check for a missing closing quote, and whether the delimiter really is %q", c.comma))
+		return c.fault(-1, "ROW_TOO_LARGE", fmt.Sprintf("the row is larger than %d bytes", maxRowBytes),
+			fmt.Sprintf("check for a missing closing quote, and whether the delimiter really is %q", c.comma))
 	}
 	return nil
 }
@@ -138,7 +139,8 @@ func (c *csvReader) quotedCell() (last bool, err error) {
 			return false, err
 		}
 		if !more {
-			return false, c.fault(len(c.ends), "TRUNCATED", fmt.Sprintf("the file ends inside a quoted cell that starts on line %d", opened), "if the file is truncated, upload it again; otherwise add the missing closing quote")
+			return false, c.fault(len(c.ends), "TRUNCATED", fmt.Sprintf("the file ends inside a quoted cell that starts on line %d", opened),
+				"if the file is truncated, upload it again; otherwise add the missing closing quote")
 		}
 		w := c.source.window()
 		i := bytes.IndexByte(w, '"')
@@ -195,5 +197,6 @@ func (c *csvReader) afterQuote(opened int64) (last bool, err error) {
 		c.next++
 		return true, nil
 	}
-	return false, c.fault(len(c.ends), "BAD_QUOTE", fmt.Sprintf("%q follows the closing quote of the cell that starts on line %d; want a delimiter or a line break", b, opened), `double the quotes inside a quoted cell: "say ""hello"" to me"`)
+	return false, c.fault(len(c.ends), "BAD_QUOTE", fmt.Sprintf("%q follows the closing quote of the cell that starts on line %d; want a delimiter or a line break", b, opened),
+		`double the quotes inside a quoted cell: "say ""hello"" to me"`)
 }

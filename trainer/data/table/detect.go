@@ -56,10 +56,13 @@ func detect(head []byte, whole bool, f Format, o Options) (Format, error) {
 		return f, fault(o, "EMPTY_FILE", "the file contains only whitespace", "upload a file with data rows")
 	}
 	if n := bytes.Count(head, []byte{0}); n > len(head)/4 {
-		return f, fault(o, "UTF16", "the file seems to be encoded as UTF-16 or UTF-32 without a byte order mark, because it has many zero bytes", "convert it: iconv -f UTF-16LE -t UTF-8 FILE > NEW")
+		return f, fault(o, "UTF16", "the file seems to be encoded as UTF-16 or UTF-32 without a byte order mark, because it has many zero bytes",
+			"convert it: iconv -f UTF-16LE -t UTF-8 FILE > NEW")
 	}
-	if page := bytes.ToLower(text[:min(len(text), 14)]); bytes.HasPrefix(page, []byte("<!doctype html")) || bytes.HasPrefix(page, []byte("<html")) {
-		return f, fault(o, "UNSUPPORTED_FORMAT", "the file is a web page, not "+formats, "download the data file itself; on a hub, use the link \"download\" or \"raw\"")
+	if page := bytes.ToLower(text[:min(len(text), 14)]); bytes.HasPrefix(page, []byte("<!doctype html")) ||
+		bytes.HasPrefix(page, []byte("<html")) {
+		return f, fault(o, "UNSUPPORTED_FORMAT", "the file is a web page, not "+formats,
+			"download the data file itself; on a hub, use the link \"download\" or \"raw\"")
 	}
 	if bytes.HasPrefix(text, []byte("version https://git-lfs")) {
 		return f, fault(o, "UNSUPPORTED_FORMAT", "the file is a Git LFS pointer, not the data itself", "fetch the data: git lfs pull")
@@ -80,7 +83,8 @@ func detect(head []byte, whole bool, f Format, o Options) (Format, error) {
 		return f, fault(o, "UNSUPPORTED_FORMAT", "the file is YAML, not "+formats, "convert it to JSON: yq -o json FILE > NEW.json")
 	}
 	if f.Kind == "" && markdownTable.Match(text) {
-		return f, fault(o, "UNSUPPORTED_FORMAT", "the file is a Markdown table, not "+formats, "convert it: sed -e 2d -e 's/^| *//; s/ *| *$//; s/ *| */|/g' FILE > NEW.csv")
+		return f, fault(o, "UNSUPPORTED_FORMAT", "the file is a Markdown table, not "+formats,
+			"convert it: sed -e 2d -e 's/^| *//; s/ *| *$//; s/ *| */|/g' FILE > NEW.csv")
 	}
 	if f.Kind == "" && hasExtension(o.Name, ".txt", ".text", ".md") && !looksLikeTable(head) {
 		f.Kind = Text
@@ -91,7 +95,8 @@ func detect(head []byte, whole bool, f Format, o Options) (Format, error) {
 	}
 	f.NoHeader, f.LiteralQuotes = o.NoHeader, o.LiteralQuotes
 	if !bytes.Contains(head, []byte{'\n'}) && bytes.Count(bytes.TrimRight(head, "\r"), []byte{'\r'}) > 0 {
-		return f, fault(o, "CR_LINE_ENDS", "the lines end with CR only, as on old Macs; want LF or CRLF", "convert it: tr '\\r' '\\n' < FILE > NEW")
+		return f, fault(o, "CR_LINE_ENDS", "the lines end with CR only, as on old Macs; want LF or CRLF",
+			"convert it: tr '\\r' '\\n' < FILE > NEW")
 	}
 	if n := separatorLine(head); n > 0 && (f.Kind != TSV || head[len("sep=")] == '\t') {
 		f.separatorLine = n
@@ -159,7 +164,8 @@ func looksLikeTable(head []byte) bool {
 			continue
 		}
 		header, _, _ := bytes.Cut(head, []byte{'\n'})
-		if names := bytes.Split(header, []byte{comma}); comma == '\t' || !slices.ContainsFunc(names, func(n []byte) bool { return len(bytes.Fields(n)) > 2 }) {
+		if names := bytes.Split(header, []byte{comma}); comma == '\t' ||
+			!slices.ContainsFunc(names, func(n []byte) bool { return len(bytes.Fields(n)) > 2 }) {
 			return true
 		}
 	}

@@ -44,7 +44,8 @@ func (f *fastTextReader) Next() ([]string, error) {
 		label, text, _ = strings.Cut(rest, " ")
 		if strings.HasPrefix(text, labelMark) {
 			second, _, _ := strings.Cut(text[len(labelMark):], " ")
-			f.err = f.fault("SEVERAL_LABELS", fmt.Sprintf("the row has several labels, %s and %s, but a classification has one for each text", Quoted(label), Quoted(second)),
+			f.err = f.fault("SEVERAL_LABELS",
+				fmt.Sprintf("the row has several labels, %s and %s, but a classification has one for each text", Quoted(label), Quoted(second)),
 				`keep the first: sed -E 's/^(__label__[^ ]+)( __label__[^ ]+)+/\1/' FILE > NEW; or write lists of labels as JSONL, which the task extraction learns`)
 			return nil, f.err
 		}

@@ -19,10 +19,13 @@ import (
 // testdata/types.parquet was written by pyarrow 26 with two row groups.
 func TestParquetValuesBecomeText(t *testing.T) {
 	want := [][]string{
-		{"one", "1", "1", "2024-02-29", "2024-02-29T12:30:00.5", "-1.05", "true", "(2 bytes of binary data)", `["a","b"]`, `[{"role":"user","content":"hi"},{"role":"assistant","content":"a \"b\""}]`, `{"x":1,"y":{"z":[1,2]}}`, `[[1,2],[3]]`, `[{"key":"k","value":1}]`},
+		{"one", "1", "1", "2024-02-29", "2024-02-29T12:30:00.5", "-1.05", "true", "(2 bytes of binary data)", `["a","b"]`,
+			`[{"role":"user","content":"hi"},{"role":"assistant","content":"a \"b\""}]`,
+			`{"x":1,"y":{"z":[1,2]}}`, `[[1,2],[3]]`, `[{"key":"k","value":1}]`},
 		{"two\nlines", "", "2.5", "", "2024-02-29T12:30:00.5", "10.00", "false", `text`, `[]`, `[]`, `{"x":null,"y":null}`, `[[]]`, `[]`},
 		{"", "3", "", "1969-12-31", "2024-02-29T12:30:00.5", "", "", "", "", "", "", `[]`, ""},
-		{"four ü", "4", "1e+300", "", "2024-02-29T12:30:00.5", "0.01", "true", "", `[null,"c"]`, `[{"role":"user","content":null}]`, `{"x":2,"y":{"z":[]}}`, "", `[{"key":"a","value":1},{"key":"b","value":2}]`},
+		{"four ü", "4", "1e+300", "", "2024-02-29T12:30:00.5", "0.01", "true", "", `[null,"c"]`,
+			`[{"role":"user","content":null}]`, `{"x":2,"y":{"z":[]}}`, "", `[{"key":"a","value":1},{"key":"b","value":2}]`},
 	}
 	f, err := os.Open("testdata/types.parquet")
 	if err != nil {
@@ -119,7 +122,8 @@ func TestPlainTextIsReadByLineOrParagraph(t *testing.T) {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}
 	}
-	if rows, err := drain(strings.NewReader("text\tlabel\na b c\tx\nd e f\ty\n"), table.Options{Name: "x.txt"}); err != nil || len(rows) != 2 || len(rows[0]) != 2 {
+	if rows, err := drain(strings.NewReader("text\tlabel\na b c\tx\nd e f\ty\n"), table.Options{Name: "x.txt"}); err != nil ||
+		len(rows) != 2 || len(rows[0]) != 2 {
 		t.Errorf("a table with the extension .txt: %q, %v", rows, err)
 	}
 }
@@ -183,7 +187,8 @@ func FuzzAnyFormat(f *testing.F) {
 	f.Add([]byte("\xFF\xFEa\x00\n\x00b\x00"))
 	f.Add([]byte("\x1F\x8B\x08\x00\x00\x00\x00\x00\x00\xFF"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if _, err := drain(bytes.NewReader(data), table.Options{Name: "x.txt", MaxCellBytes: 1 << 16}); err != nil && contract.AsError(err).Class != contract.ClassBadInput {
+		if _, err := drain(bytes.NewReader(data), table.Options{Name: "x.txt", MaxCellBytes: 1 << 16}); err != nil &&
+			contract.AsError(err).Class != contract.ClassBadInput {
 			t.Fatalf("the error has the wrong class: %v", err)
 		}
 	})

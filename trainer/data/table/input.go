@@ -122,7 +122,8 @@ func damaged(o Options, kind string, err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		return fault(o, "TRUNCATED", "the file ends inside its "+kind+" data", "the file is truncated; upload it again")
 	}
-	return fault(o, "BAD_COMPRESSION", "the "+kind+" data are damaged: "+err.Error(), "compress the file again, or upload it without compression")
+	return fault(o, "BAD_COMPRESSION", "the "+kind+" data are damaged: "+err.Error(),
+		"compress the file again, or upload it without compression")
 }
 
 // seekable returns the whole content for a format that is not read from start to end. The

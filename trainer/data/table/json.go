@@ -80,7 +80,8 @@ func (j *jsonReader) advance() error {
 		}
 		j.row++
 		if j.row > j.o.MaxRows {
-			return j.fault("TOO_MANY_ROWS", fmt.Sprintf("the file has more than %d rows", j.o.MaxRows), "", "raise dataset.max_rows, or upload a part of the file")
+			return j.fault("TOO_MANY_ROWS", fmt.Sprintf("the file has more than %d rows", j.o.MaxRows),
+				"", "raise dataset.max_rows, or upload a part of the file")
 		}
 		if err := j.parse(string(row), last); err != nil {
 			return err
@@ -215,7 +216,8 @@ func (j *jsonReader) unexpected() error {
 	w := j.window()
 	p := objectParser{s: string(w[:min(len(w), 4096)])}
 	if _, _, ok := p.value(); ok && !j.ended && w[0] != '{' {
-		return j.fault("NOT_AN_OBJECT", fmt.Sprintf("the row is %s, not an object: %s", kindOf(p.s), clip(p.s[:p.i])), "", `each row must be an object: {"text": "...", "label": "..."}`)
+		return j.fault("NOT_AN_OBJECT", fmt.Sprintf("the row is %s, not an object: %s", kindOf(p.s), clip(p.s[:p.i])),
+			"", `each row must be an object: {"text": "...", "label": "..."}`)
 	}
 	return j.fault("BAD_JSON", fmt.Sprintf("the file is not valid JSON at %q", clip(p.s)), "", hintJSON)
 }
@@ -240,7 +242,8 @@ func (j *jsonReader) rowTooLong() error {
 	if err := j.parse(string(bytes.TrimSpace(j.long)), true); err != nil && err.Code == "CELL_TOO_LARGE" {
 		return err
 	}
-	return j.fault("ROW_TOO_LARGE", fmt.Sprintf("the row is longer than %d bytes", j.maxRow), "", "check for a missing quote or bracket; a value can have dataset.max_cell_bytes")
+	return j.fault("ROW_TOO_LARGE", fmt.Sprintf("the row is longer than %d bytes", j.maxRow),
+		"", "check for a missing quote or bracket; a value can have dataset.max_cell_bytes")
 }
 
 func (j *jsonReader) fault(code, message, column, hint string) *contract.Error {

@@ -28,7 +28,8 @@ func (j *jsonReader) parse(line string, atEnd bool) *contract.Error {
 		}
 		at := j.slot(key)
 		if at > maxColumns {
-			return j.fault("TOO_MANY_COLUMNS", fmt.Sprintf("the rows have more than %d different keys", maxColumns), key, "each row must be an object with the same keys")
+			return j.fault("TOO_MANY_COLUMNS", fmt.Sprintf("the rows have more than %d different keys", maxColumns),
+				key, "each row must be an object with the same keys")
 		}
 		from := p.i
 		value, nested, ok := p.value()
@@ -47,7 +48,8 @@ func (j *jsonReader) parse(line string, atEnd bool) *contract.Error {
 			return j.badJSON(&p, key, atEnd)
 		}
 		if half := halfCharacter(p.s[from:p.i]); half != "" {
-			return j.fault("HALF_CHARACTER", fmt.Sprintf("the value contains only one half of a character: %s", half), key, "the text was cut inside an emoji or a rare letter: delete the half, or write the text again")
+			return j.fault("HALF_CHARACTER", fmt.Sprintf("the value contains only one half of a character: %s", half),
+				key, "the text was cut inside an emoji or a rare letter: delete the half, or write the text again")
 		}
 		if strings.IndexByte(value, 0) >= 0 {
 			return j.fault("NUL_BYTE", `the value contains a zero byte (\u0000)`, key, "remove the zero byte")
@@ -69,7 +71,8 @@ func (j *jsonReader) parse(line string, atEnd bool) *contract.Error {
 	}
 	p.i++
 	if p.space(); p.i < len(line) {
-		return j.fault("BAD_JSON", fmt.Sprintf("unexpected text after the JSON object, at character %d: %q", p.i+1, clip(line[p.i:])), "", "put exactly one JSON object on each line")
+		return j.fault("BAD_JSON", fmt.Sprintf("unexpected text after the JSON object, at character %d: %q", p.i+1, clip(line[p.i:])),
+			"", "put exactly one JSON object on each line")
 	}
 	return nil
 }
@@ -132,7 +135,8 @@ func (j *jsonReader) columnAt(line string) string {
 
 func (j *jsonReader) notAnObject(line string) *contract.Error {
 	if json.Valid([]byte(line)) && line != "" {
-		return j.fault("NOT_AN_OBJECT", fmt.Sprintf("the line is %s, not an object: %q", kindOf(line), clip(line)), "", `each line must be an object: {"text": "...", "label": "..."}`)
+		return j.fault("NOT_AN_OBJECT", fmt.Sprintf("the line is %s, not an object: %q", kindOf(line), clip(line)),
+			"", `each line must be an object: {"text": "...", "label": "..."}`)
 	}
 	return j.badJSON(&objectParser{s: line}, "", false)
 }
@@ -150,7 +154,8 @@ func (j *jsonReader) badJSON(p *objectParser, key string, atEnd bool) *contract.
 	if j.format.Kind == JSON {
 		return j.fault("BAD_JSON", fmt.Sprintf("the row is not valid JSON at %q", clip(p.s[p.i:])), key, hintJSON)
 	}
-	return j.fault("BAD_JSON", fmt.Sprintf("the line is not valid JSON at character %d: %q", p.i+1, clip(p.s[p.i:])), key, "put one JSON object on each line; jq -c . FILE shows what is invalid")
+	return j.fault("BAD_JSON", fmt.Sprintf("the line is not valid JSON at character %d: %q", p.i+1, clip(p.s[p.i:])),
+		key, "put one JSON object on each line; jq -c . FILE shows what is invalid")
 }
 
 func kindOf(value string) string {

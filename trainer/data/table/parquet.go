@@ -49,7 +49,8 @@ func openParquet(in *input, o Options) (reader Reader, err error) {
 	if err != nil {
 		return nil, fault(o, "BAD_PARQUET", "the Parquet file is damaged: "+err.Error(), "the file may be truncated; upload it again")
 	}
-	p := &parquetReader{in: in, o: o, format: in.format, size: size, file: file, groups: file.RowGroups(), batch: make([]parquet.Row, parquetRows)}
+	p := &parquetReader{in: in, o: o, format: in.format, size: size, file: file,
+		groups: file.RowGroups(), batch: make([]parquet.Row, parquetRows)}
 	if len(file.Root().Columns()) > maxColumns {
 		return nil, fault(o, "TOO_MANY_COLUMNS", fmt.Sprintf("the file has more than %d columns", maxColumns), "remove columns")
 	}
@@ -130,7 +131,8 @@ func (p *parquetReader) advance() (err error) {
 	p.rest = p.rest[1:]
 	p.row++
 	if p.row > p.o.MaxRows {
-		return p.fault("TOO_MANY_ROWS", fmt.Sprintf("the file has more than %d rows", p.o.MaxRows), "", "raise dataset.max_rows, or upload a part of the file")
+		return p.fault("TOO_MANY_ROWS", fmt.Sprintf("the file has more than %d rows", p.o.MaxRows),
+			"", "raise dataset.max_rows, or upload a part of the file")
 	}
 	row.Range(func(leaf int, values []parquet.Value) bool {
 		p.values[leaf] = values
@@ -150,7 +152,8 @@ func (p *parquetReader) advance() (err error) {
 			p.binary[i] = p.binary[i] || !text
 		}
 		if int64(len(cell)) > p.o.MaxCellBytes {
-			return p.fault("CELL_TOO_LARGE", fmt.Sprintf("the value is larger than %d bytes", p.o.MaxCellBytes), p.columns[i], "shorten it, or raise dataset.max_cell_bytes")
+			return p.fault("CELL_TOO_LARGE", fmt.Sprintf("the value is larger than %d bytes", p.o.MaxCellBytes),
+				p.columns[i], "shorten it, or raise dataset.max_cell_bytes")
 		}
 		if e := textFault(cell, "value"); e != nil {
 			return p.fault(e.code, e.message, p.columns[i], e.hint)
@@ -165,7 +168,8 @@ func (p *parquetReader) fill() error {
 	if p.rows == nil {
 		if len(p.groups) == 0 {
 			if p.row != p.file.NumRows() {
-				return p.fault("BAD_PARQUET", fmt.Sprintf("the Parquet file is damaged: it has %d rows instead of %d", p.row, p.file.NumRows()), "", "write the file again")
+				return p.fault("BAD_PARQUET",
+					fmt.Sprintf("the Parquet file is damaged: it has %d rows instead of %d", p.row, p.file.NumRows()), "", "write the file again")
 			}
 			return io.EOF
 		}

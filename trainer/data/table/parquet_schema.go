@@ -50,7 +50,8 @@ func checkSchema(f io.ReaderAt, size int64, o Options) error {
 		}
 		if e.NumChildren.V > 0 {
 			if open = append(open, e.NumChildren.V); len(open) > maxColumnDepth {
-				return fault(o, "BAD_PARQUET", fmt.Sprintf("the columns are nested more than %d levels deep", maxColumnDepth), "write the file with flat columns")
+				return fault(o, "BAD_PARQUET", fmt.Sprintf("the columns are nested more than %d levels deep", maxColumnDepth),
+					"write the file with flat columns")
 			}
 			continue
 		}

@@ -63,7 +63,8 @@ func appendOne(b []byte, c *parquet.Column, values [][]parquet.Value, at level) 
 		return appendLeaf(b, c, values[0][0])
 	}
 	children := c.Columns()
-	if len(children) == 1 && (children[0].Repeated() || c.Repeated() && slices.Contains([]string{"element", "item", "array_element"}, children[0].Name())) {
+	if len(children) == 1 &&
+		(children[0].Repeated() || c.Repeated() && slices.Contains([]string{"element", "item", "array_element"}, children[0].Name())) {
 		// Lists are stored as a group with a repeated group of one element.
 		return appendJSON(b, children[0], values, at)
 	}

@@ -35,7 +35,8 @@ func TestTypicalRealFilesAreRead(t *testing.T) {
 		"JSONL":               "{\"text\":\"Gr\\u00fc\\u00dfe, \\ud83d\\ude00\",\"label\":\"a\"}\n\n{\"label\":\"b\", \"text\":\"two\\nlines\"}\r\n{\"text\":\"say \\\"hi\\\"\",\"label\":null}",
 		"JSONL, key left out": "{\"text\":\"Grüße, 😀\",\"label\":\"a\"}\n{\"label\":\"b\", \"text\":\"two\\nlines\"}\n{\"text\":\"say \\\"hi\\\"\"}",
 	} {
-		for _, r := range []io.Reader{strings.NewReader(data), iotest.OneByteReader(strings.NewReader(data)), iotest.DataErrReader(strings.NewReader(data))} {
+		for _, r := range []io.Reader{strings.NewReader(data),
+			iotest.OneByteReader(strings.NewReader(data)), iotest.DataErrReader(strings.NewReader(data))} {
 			in, err := table.Open(r, table.Options{Name: "x"})
 			if err != nil {
 				t.Fatalf("%s: %v", name, err)
@@ -74,7 +75,8 @@ func TestExcelsSeparatorMayBeATab(t *testing.T) {
 			t.Errorf("kind %q: %q, %v", kind, rows, err)
 		}
 	}
-	if _, err := drain(strings.NewReader("sep=;\na;b\n1;2;3\n"), table.Options{}); contract.AsError(err).Row != 2 || !strings.Contains(err.Error(), "line 3") {
+	if _, err := drain(strings.NewReader("sep=;\na;b\n1;2;3\n"), table.Options{}); contract.AsError(err).Row != 2 ||
+		!strings.Contains(err.Error(), "line 3") {
 		t.Errorf("the line number must count the separator line: %v", err)
 	}
 }
@@ -150,7 +152,8 @@ func compareWithOracle(t fataler, data []byte, comma byte) {
 	rows, err := drain(bytes.NewReader(data), table.Options{Kind: table.CSV, Delimiter: string(comma)})
 	if err != nil {
 		switch contract.AsError(err).Code {
-		case "NOT_UTF8", "NUL_BYTE", "DUPLICATE_COLUMN", "EMPTY_COLUMN_NAME", "UTF16", "UTF32", "BAD_UTF16", "UNSUPPORTED_FORMAT", "BAD_COMPRESSION", "TRUNCATED", "BAD_PARQUET", "CR_LINE_ENDS", "EMPTY_FILE":
+		case "NOT_UTF8", "NUL_BYTE", "DUPLICATE_COLUMN", "EMPTY_COLUMN_NAME", "UTF16", "UTF32", "BAD_UTF16",
+			"UNSUPPORTED_FORMAT", "BAD_COMPRESSION", "TRUNCATED", "BAD_PARQUET", "CR_LINE_ENDS", "EMPTY_FILE":
 			return // stricter on purpose
 		}
 		t.Fatalf("encoding/csv reads %q, we refuse it: %v", data, err)
@@ -173,7 +176,8 @@ func FuzzCSV(f *testing.F) {
 		if comma != ';' && comma != '\t' && comma != '|' {
 			comma = ','
 		}
-		if _, err := drain(bytes.NewReader(data), table.Options{MaxCellBytes: 1 << 16}); err != nil && contract.AsError(err).Class != contract.ClassBadInput {
+		if _, err := drain(bytes.NewReader(data), table.Options{MaxCellBytes: 1 << 16}); err != nil &&
+			contract.AsError(err).Class != contract.ClassBadInput {
 			t.Fatalf("the error has the wrong class: %v", err)
 		}
 		if !bytes.HasPrefix(data, []byte("\xEF\xBB\xBF")) {
@@ -186,7 +190,8 @@ func FuzzJSONL(f *testing.F) {
 	f.Add([]byte("{\"text\":\"a\\u00fc\",\"n\":-1.5e3}\n\n{\"n\":true,\"text\":null}\r\n{\"text\":"))
 	f.Add([]byte(`{"a":{"b":[1]}}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if _, err := drain(bytes.NewReader(data), table.Options{Kind: table.JSONL, MaxCellBytes: 1 << 16}); err != nil && contract.AsError(err).Class != contract.ClassBadInput {
+		if _, err := drain(bytes.NewReader(data), table.Options{Kind: table.JSONL, MaxCellBytes: 1 << 16}); err != nil &&
+			contract.AsError(err).Class != contract.ClassBadInput {
 			t.Fatalf("the error has the wrong class: %v", err)
 		}
 		// One line alone is accepted if and only if encoding/json finds a flat object.
@@ -205,7 +210,8 @@ func FuzzJSONL(f *testing.F) {
 		}
 		if err != nil && jsonErr == nil && object != nil {
 			switch code := contract.AsError(err).Code; code {
-			case "NUL_BYTE", "HALF_CHARACTER", "NOT_UTF8", "DUPLICATE_COLUMN", "NO_COLUMNS", "UTF16", "UTF32", "BAD_UTF16", "UNSUPPORTED_FORMAT", "BAD_COMPRESSION", "TRUNCATED", "BAD_PARQUET", "TOO_MANY_COLUMNS":
+			case "NUL_BYTE", "HALF_CHARACTER", "NOT_UTF8", "DUPLICATE_COLUMN", "NO_COLUMNS", "UTF16", "UTF32",
+				"BAD_UTF16", "UNSUPPORTED_FORMAT", "BAD_COMPRESSION", "TRUNCATED", "BAD_PARQUET", "TOO_MANY_COLUMNS":
 			default:
 				t.Fatalf("encoding/json reads %q, we refuse it: %v", line, err)
 			}

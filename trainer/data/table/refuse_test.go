@@ -38,14 +38,16 @@ func TestUnreadableDataIsRefusedWithItsPosition(t *testing.T) {
 		column           string
 		message          string // a part of it
 	}{
-		{"Latin-1 in a cell", "a.csv", "text,label\nhello,a\nschöne ,b\nGr\xFC\xDFe aus K\xF6ln,c\n", "NOT_UTF8", 4, "text", `byte 3 of the cell is 0xFC, which is not valid UTF-8; read as WINDOWS-1252, the text is "Grüße aus Köln"`},
+		{"Latin-1 in a cell", "a.csv", "text,label\nhello,a\nschöne ,b\nGr\xFC\xDFe aus K\xF6ln,c\n", "NOT_UTF8", 4,
+			"text", `byte 3 of the cell is 0xFC, which is not valid UTF-8; read as WINDOWS-1252, the text is "Grüße aus Köln"`},
 		{"Cyrillic", "a.csv", "text,label\n\xCF\xF0\xE8\xE2\xE5\xF2,a\n", "NOT_UTF8", 2, "text", `read as WINDOWS-1252, the text is "Ïðèâåò"`},
 		{"curly quotes", "a.csv", "text,label\n\x93Hi\x94,a\n", "NOT_UTF8", 2, "text", `the text is "“Hi”"`},
 		{"Latin-1 in the header", "a.csv", "text,Gr\xF6\xDFe\nhello,a\n", "NOT_UTF8", 1, "", "in the name of column 2"},
 		{"Latin-1 in a quoted cell", "a.csv", "text,label\n\"caf\xE9, closed\",a\n", "NOT_UTF8", 2, "text", "byte 4"},
 		{"UTF-16 without a mark", "a.csv", utf16[2:], "UTF16", 0, "", "UTF-16"},
 		{"open quote at the end", "a.csv", "text,label\nhello,a\n\"cut off,b\n", "TRUNCATED", 3, "text", "cell that starts on line 3"},
-		{"open quote in the second column after line breaks", "a.csv", "text,label\n\"a\nb\",x\nhello,\"cut\noff", "TRUNCATED", 3, "label", "cell that starts on line 4"},
+		{"open quote in the second column after line breaks", "a.csv",
+			"text,label\n\"a\nb\",x\nhello,\"cut\noff", "TRUNCATED", 3, "label", "cell that starts on line 4"},
 		{"cut off in the last row", "a.csv", "text,label\nhello,a\nhel", "RAGGED_ROW", 3, "", "the row has 1 cells, but the header has 2"},
 		{"too few cells", "a.csv", "a,b,c\n1,2,3\n1,2\n1,2,3\n", "RAGGED_ROW", 3, "", "2 cells"},
 		{"too many cells", "a.csv", "a,b\n1,2\n\n1,2,3\n", "RAGGED_ROW", 3, "", "(the row starts on line 4)"},
@@ -56,20 +58,24 @@ func TestUnreadableDataIsRefusedWithItsPosition(t *testing.T) {
 		{"header only without line break", "a.csv", "text,label", "NO_ROWS", 1, "", "no data rows"},
 		{"two columns of one name", "a.csv", "text,label, text\n1,2,3\n", "DUPLICATE_COLUMN", 1, "text", "columns 1 and 3"},
 		{"zero byte", "a.csv", "text,label\nhello,a\nhel\x00lo,b\n", "NUL_BYTE", 3, "text", "byte 4 of the cell"},
-		{"text behind a closing quote", "a.csv", "text,label\n\"say \"hello\" now\",a\n", "BAD_QUOTE", 2, "text", `'h' follows the closing quote`},
+		{"text behind a closing quote", "a.csv", "text,label\n\"say \"hello\" now\",a\n",
+			"BAD_QUOTE", 2, "text", `'h' follows the closing quote`},
 		{"old Macintosh", "a.csv", "text,label\rhello,a\rbye,b\r", "CR_LINE_ENDS", 0, "", "CR only"},
 		{"Excel", "a.csv", "PK\x03\x04rest", "UNSUPPORTED_FORMAT", 0, "", "Excel"},
 		{"a Markdown table", "a.md", "| text | label |\n|:--|---|\n| hello | a |\n| bye | b |\n", "UNSUPPORTED_FORMAT", 0, "", "Markdown table"},
 		{"YAML", "a.yaml", "- text: a\n  label: x\n- text: b\n  label: y\n", "UNSUPPORTED_FORMAT", 0, "", "YAML"},
 		{"XML", "a.csv", "<?xml version=\"1.0\"?>\n<rows>\n<row/></rows>\n", "UNSUPPORTED_FORMAT", 0, "", "XML"},
 		{"pandas' pickle", "a.pkl", "\x80\x05\x95\x1a\x04\x00\x00", "UNSUPPORTED_FORMAT", 0, "", "pickle"},
-		{"a tar archive", "a.tar", "a.csv" + strings.Repeat("\x00", 95) + strings.Repeat("0", 157) + "ustar  \x00", "UNSUPPORTED_FORMAT", 0, "", "tar"},
+		{"a tar archive", "a.tar", "a.csv" + strings.Repeat("\x00", 95) + strings.Repeat("0", 157) + "ustar  \x00",
+			"UNSUPPORTED_FORMAT", 0, "", "tar"},
 		{"half a gzip file", "a.csv.gz", "\x1F\x8B\x08rest of the file", "TRUNCATED", 0, "", "gzip"},
 		{"damaged zstd", "a.csv.zst", "\x28\xB5\x2F\xFD0123456789012345678901", "BAD_COMPRESSION", 0, "", "zstd"},
 
-		{"half an object at the end", "a.jsonl", "{\"text\":\"a\",\"label\":\"x\"}\n{\"text\":\"b\",\"lab", "TRUNCATED", 2, "", "ends inside a JSON object"},
+		{"half an object at the end", "a.jsonl", "{\"text\":\"a\",\"label\":\"x\"}\n{\"text\":\"b\",\"lab",
+			"TRUNCATED", 2, "", "ends inside a JSON object"},
 		{"half a text at the end", "a.jsonl", "{\"text\":\"a\",\"label\":\"x\"}\n\n{\"text\":\"b", "TRUNCATED", 2, "text", "(line 3)"},
-		{"half an object in the middle", "a.jsonl", "{\"text\":\"a\",\"label\":\"x\"}\n{\"text\":\n{\"text\":\"a\"}\n", "BAD_JSON", 2, "text", "the line ends inside"},
+		{"half an object in the middle", "a.jsonl", "{\"text\":\"a\",\"label\":\"x\"}\n{\"text\":\n{\"text\":\"a\"}\n",
+			"BAD_JSON", 2, "text", "the line ends inside"},
 		{"no object", "a.jsonl", "{\"text\":\"a\",\"label\":\"x\"}\n[1,2]\n", "NOT_AN_OBJECT", 2, "", "an array"},
 		{"a number", "a.jsonl", "{\"text\":\"a\"}\n12\n", "NOT_AN_OBJECT", 2, "", "a number"},
 		{"bad number", "a.jsonl", "{\"text\":\"a\",\"n\":1}\n{\"text\":\"b\",\"n\":01}\n", "BAD_JSON", 2, "n", `character 18`},
@@ -87,8 +93,10 @@ func TestUnreadableDataIsRefusedWithItsPosition(t *testing.T) {
 			if !errors.As(err, &fault) {
 				t.Fatalf("got %v, want a *contract.Error", err)
 			}
-			if fault.Class != contract.ClassBadInput || fault.Code != c.code || fault.Row != c.row || fault.Column != c.column || fault.File != c.file {
-				t.Errorf("got %s %s row %d column %q file %q, want bad_input %s row %d column %q", fault.Class, fault.Code, fault.Row, fault.Column, fault.File, c.code, c.row, c.column)
+			if fault.Class != contract.ClassBadInput || fault.Code != c.code ||
+				fault.Row != c.row || fault.Column != c.column || fault.File != c.file {
+				t.Errorf("got %s %s row %d column %q file %q, want bad_input %s row %d column %q",
+					fault.Class, fault.Code, fault.Row, fault.Column, fault.File, c.code, c.row, c.column)
 			}
 			if !strings.Contains(fault.Message, c.message) {
 				t.Errorf("message %q lacks %q", fault.Message, c.message)
@@ -144,7 +152,8 @@ func TestAnEndlessCellIsRefusedBeforeItIsRead(t *testing.T) {
 
 func TestACellAtItsLimitIsRead(t *testing.T) {
 	cell := strings.Repeat("x", 10<<20)
-	for _, data := range []string{"text,label\n" + cell + ",a\n", "text,label\n\"" + cell + "\",a\n", `{"text":"` + cell + `","label":"a"}` + "\n"} {
+	for _, data := range []string{"text,label\n" + cell + ",a\n",
+		"text,label\n\"" + cell + "\",a\n", `{"text":"` + cell + `","label":"a"}` + "\n"} {
 		rows, err := drain(strings.NewReader(data), table.Options{MaxCellBytes: 10 << 20})
 		if err != nil || len(rows) != 1 || len(rows[0][0]) != len(cell) || rows[0][1] != "a" {
 			t.Fatalf("%.20q: %d rows, %v", data, len(rows), err)
@@ -156,7 +165,8 @@ func TestACellAtItsLimitIsRead(t *testing.T) {
 }
 
 func TestRowsAndColumnsHaveLimits(t *testing.T) {
-	if _, err := drain(strings.NewReader("a\n1\n2\n3\n"), table.Options{MaxRows: 2}); contract.AsError(err).Code != "TOO_MANY_ROWS" || contract.AsError(err).Row != 4 {
+	if _, err := drain(strings.NewReader("a\n1\n2\n3\n"), table.Options{MaxRows: 2}); contract.AsError(err).Code != "TOO_MANY_ROWS" ||
+		contract.AsError(err).Row != 4 {
 		t.Errorf("a third row of two: %v", err)
 	}
 	for _, data := range []string{strings.Repeat("a,", 10_001) + "a\n", strings.Repeat("\"a\",", 400_000)} {
@@ -164,7 +174,8 @@ func TestRowsAndColumnsHaveLimits(t *testing.T) {
 			t.Errorf("a header of too many columns: %v", err)
 		}
 	}
-	if _, err := drain(strings.NewReader("a,b\n"+strings.Repeat("\"\",", 400_000)), table.Options{}); contract.AsError(err).Code != "RAGGED_ROW" || contract.AsError(err).Row != 2 {
+	if _, err := drain(strings.NewReader("a,b\n"+strings.Repeat("\"\",", 400_000)),
+		table.Options{}); contract.AsError(err).Code != "RAGGED_ROW" || contract.AsError(err).Row != 2 {
 		t.Errorf("a row of too many cells: %v", err)
 	}
 }
@@ -179,7 +190,8 @@ func TestHalfACharacterIsRefusedInsteadOfReplaced(t *testing.T) {
 			continue
 		}
 		var fault *contract.Error
-		if !errors.As(err, &fault) || fault.Code != "HALF_CHARACTER" || fault.Column != "text" || half == "" || !strings.HasSuffix(fault.Message, half) {
+		if !errors.As(err, &fault) || fault.Code != "HALF_CHARACTER" ||
+			fault.Column != "text" || half == "" || !strings.HasSuffix(fault.Message, half) {
 			t.Errorf("%s: %v, want %q", value, err, half)
 		}
 	}
@@ -192,7 +204,8 @@ func TestTheErrorForAMissingColumnListsTheColumns(t *testing.T) {
 	}
 	_, err := table.ColumnIndex(columns, "label", "label_column", "a.csv")
 	fault := contract.AsError(err)
-	if fault.Code != "MISSING_COLUMN" || fault.Column != "label" || fault.Field != "label_column" || !strings.Contains(fault.Message, "Body, category") {
+	if fault.Code != "MISSING_COLUMN" || fault.Column != "label" ||
+		fault.Field != "label_column" || !strings.Contains(fault.Message, "Body, category") {
 		t.Errorf("got %+v", fault)
 	}
 }

@@ -17,7 +17,8 @@ type textError struct{ code, message, hint string }
 // textFault describes the first invalid byte in a cell or line. It returns nil if there is none.
 func textFault(cell, what string) *textError {
 	if i := strings.IndexByte(cell, 0); i >= 0 {
-		return &textError{"NUL_BYTE", fmt.Sprintf("byte %d of the %s is a zero byte, which is not allowed in text", i+1, what), "remove zero bytes: tr -d '\\000' < FILE > NEW; if every second byte is zero, the file is UTF-16: iconv -f UTF-16LE -t UTF-8 FILE > NEW"}
+		return &textError{"NUL_BYTE", fmt.Sprintf("byte %d of the %s is a zero byte, which is not allowed in text", i+1, what),
+			"remove zero bytes: tr -d '\\000' < FILE > NEW; if every second byte is zero, the file is UTF-16: iconv -f UTF-16LE -t UTF-8 FILE > NEW"}
 	}
 	if utf8.ValidString(cell) {
 		return nil

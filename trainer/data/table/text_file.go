@@ -64,7 +64,8 @@ func (t *textReader) advance() error {
 			line, cr = bytes.CutSuffix(line, []byte{'\r'})
 			text.Write(line)
 			if int64(text.Len()) > t.o.MaxCellBytes {
-				return t.fault("CELL_TOO_LARGE", fmt.Sprintf("the text is larger than %d bytes", t.o.MaxCellBytes), "divide it with empty lines, or raise dataset.max_cell_bytes")
+				return t.fault("CELL_TOO_LARGE", fmt.Sprintf("the text is larger than %d bytes", t.o.MaxCellBytes),
+					"divide it with empty lines, or raise dataset.max_cell_bytes")
 			}
 		}
 		if err != nil || blank || !t.format.Paragraphs {
@@ -72,7 +73,8 @@ func (t *textReader) advance() error {
 		}
 	}
 	if t.row > t.o.MaxRows {
-		return t.fault("TOO_MANY_ROWS", fmt.Sprintf("the file has more than %d texts", t.o.MaxRows), "raise dataset.max_rows, or upload a part of the file")
+		return t.fault("TOO_MANY_ROWS", fmt.Sprintf("the file has more than %d texts", t.o.MaxRows),
+			"raise dataset.max_rows, or upload a part of the file")
 	}
 	t.cells[0] = text.String()
 	if e := textFault(t.cells[0], "text"); e != nil {
@@ -101,7 +103,8 @@ func (t *textReader) nextLine() ([]byte, error) {
 			continue
 		case len(w) == len(t.buf):
 			t.row, t.line = t.row+1, t.next
-			return nil, t.fault("CELL_TOO_LARGE", fmt.Sprintf("the line is longer than %d bytes", t.o.MaxCellBytes), "divide it, or raise dataset.max_cell_bytes")
+			return nil, t.fault("CELL_TOO_LARGE", fmt.Sprintf("the line is longer than %d bytes", t.o.MaxCellBytes),
+				"divide it, or raise dataset.max_cell_bytes")
 		default:
 			if err := t.fill(); err != nil {
 				return nil, err

@@ -62,7 +62,8 @@ func (n *native) load() error {
 	if c.Method == "full" {
 		err = n.model.TrainAll()
 	} else {
-		err = n.model.AddLoRA(model.LoRAConfig{Rank: c.Rank, Alpha: c.Alpha, Dropout: c.Dropout, RSLoRA: c.RSLoRA, TargetModules: c.TargetModules}, n.spec.Seed)
+		err = n.model.AddLoRA(model.LoRAConfig{Rank: c.Rank, Alpha: c.Alpha,
+			Dropout: c.Dropout, RSLoRA: c.RSLoRA, TargetModules: c.TargetModules}, n.spec.Seed)
 	}
 	if err == nil {
 		err = n.loadInitial()

@@ -98,7 +98,8 @@ func (n *native) readWeights(dir string) error {
 			return err
 		}
 		if len(values) != len(p.Data) {
-			return &contract.Error{Class: contract.ClassInternal, Code: "CHECKPOINT_SHAPE", Message: fmt.Sprintf("%s has %d values, want %d", p.Name, len(values), len(p.Data))}
+			return &contract.Error{Class: contract.ClassInternal, Code: "CHECKPOINT_SHAPE",
+				Message: fmt.Sprintf("%s has %d values, want %d", p.Name, len(values), len(p.Data))}
 		}
 		copy(p.Data, values)
 	}

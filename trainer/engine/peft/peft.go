@@ -27,7 +27,8 @@ type peft struct {
 func Open(ctx context.Context, s engine.Spec) (engine.Engine, error) {
 	found, err := contract.FindEngine(contract.EngineFolders(""), engine.PEFT)
 	if err != nil {
-		e := &contract.Error{Class: contract.ClassResources, Code: "ENGINE_MISSING", Message: "the engine peft cannot run on this node: " + err.Error(), Field: "training.engine"}
+		e := &contract.Error{Class: contract.ClassResources, Code: "ENGINE_MISSING",
+			Message: "the engine peft cannot run on this node: " + err.Error(), Field: "training.engine"}
 		if errors.Is(err, contract.ErrNoEngine) {
 			e.Hint = "run tunemesh engine install peft on the node, or set training.engine to native"
 		}
@@ -90,7 +91,8 @@ func (p *peft) request(env contract.EngineManifest) (openRequest, error) {
 	c := p.spec.Training
 	r := openRequest{
 		Op: "open", ModelDir: p.spec.ModelDir, Method: c.Method, Seed: p.spec.Seed, WeightDecay: c.WeightDecay,
-		Device: p.device(env), Precision: "auto", Sharding: c.Sharding, Recompute: p.spec.Recompute, Threads: p.spec.Devices.CPUCores / max(1, c.Workers),
+		Device: p.device(env), Precision: "auto", Sharding: c.Sharding,
+		Recompute: p.spec.Recompute, Threads: p.spec.Devices.CPUCores / max(1, c.Workers),
 		PassTokens: p.spec.PassTokens, Evaluate: p.spec.Evaluate,
 	}
 	if p.spec.Devices.SharedGPU {

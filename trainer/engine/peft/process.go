@@ -213,7 +213,8 @@ func (p *process) disconnected(cause error) error {
 	case <-p.done:
 		return p.exited()
 	case <-time.After(closeGrace):
-		return &contract.Error{Class: contract.ClassCrashed, Code: "ENGINE_LOST", Message: fmt.Sprintf("the engine peft does not respond: %v%s", cause, p.log.tail())}
+		return &contract.Error{Class: contract.ClassCrashed, Code: "ENGINE_LOST",
+			Message: fmt.Sprintf("the engine peft does not respond: %v%s", cause, p.log.tail())}
 	}
 }
 
@@ -224,7 +225,8 @@ func (p *process) exited() error {
 	if data, err := os.ReadFile(p.failure); err == nil && json.Unmarshal(data, &reason) == nil {
 		return &reason
 	}
-	e := &contract.Error{Class: contract.ClassCrashed, Code: "ENGINE_DIED", Message: fmt.Sprintf("the engine peft exited (%v)%s", p.err, p.log.tail())}
+	e := &contract.Error{Class: contract.ClassCrashed, Code: "ENGINE_DIED",
+		Message: fmt.Sprintf("the engine peft exited (%v)%s", p.err, p.log.tail())}
 	if exit, ok := errors.AsType[*exec.ExitError](p.err); ok && exit.ExitCode() == -1 {
 		e.Hint = "another process killed it; if the node ran out of memory, lower training.batch_size"
 	}

@@ -65,7 +65,8 @@ func (d *download) add(n int64) {
 func (d *download) verified(ctx context.Context, f file, path string) (err error) {
 	want, sum := f.sum()
 	if sum == nil {
-		return &Error{Message: fmt.Sprintf("the hub has no checksum for %s", f.Name), Hint: "download the model with the hub's own tools, then import the folder"}
+		return &Error{Message: fmt.Sprintf("the hub has no checksum for %s", f.Name),
+			Hint: "download the model with the hub's own tools, then import the folder"}
 	}
 	out, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
@@ -170,7 +171,8 @@ func (p *partial) request(ctx context.Context, limit int64) error {
 		}
 	case http.StatusPartialContent:
 		if !strings.HasPrefix(res.Header.Get("Content-Range"), fmt.Sprintf("bytes %d-", p.have)) {
-			return &Error{Message: fmt.Sprintf("%s: requested the bytes from %d, but the server sent %q", p.f.Name, p.have, res.Header.Get("Content-Range")),
+			return &Error{Message: fmt.Sprintf("%s: requested the bytes from %d, but the server sent %q",
+				p.f.Name, p.have, res.Header.Get("Content-Range")),
 				Hint: "this may be a faulty proxy or mirror: check HTTPS_PROXY and HF_ENDPOINT"}
 		}
 	default:

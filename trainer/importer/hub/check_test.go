@@ -50,7 +50,8 @@ func TestAModelIsCheckedBeforeItsWeightsAreDownloaded(t *testing.T) {
 		}
 		_, err := s.fetchChecked(dir, "hf:org/model", func(path string, weights int64) error {
 			names := downloaded()
-			if path != filepath.Join(dir, "org--model", head) || !slices.Contains(names, "config.json") || !slices.Contains(names, "tokenizer.json") || slices.Contains(names, "model.safetensors.index.json") != sharded || weights != 300_000 {
+			if path != filepath.Join(dir, "org--model", head) || !slices.Contains(names, "config.json") ||
+				!slices.Contains(names, "tokenizer.json") || slices.Contains(names, "model.safetensors.index.json") != sharded || weights != 300_000 {
 				t.Errorf("checked %s with %q, %d bytes missing", path, names, weights)
 			}
 			return errRefused

@@ -23,22 +23,27 @@ func (d *download) choose(all []file) (first, weights []file, err error) {
 		if list := ggufs(all); list != "" {
 			return nil, nil, &Error{Message: fmt.Sprintf("%s has no file %s", repo, d.source.File), Hint: "its GGUF files are " + list}
 		}
-		return nil, nil, &Error{Message: fmt.Sprintf("%s has no file %s, and no other GGUF file", repo, d.source.File), Hint: "use the whole model, hf:" + repo}
+		return nil, nil, &Error{Message: fmt.Sprintf("%s has no file %s, and no other GGUF file", repo, d.source.File),
+			Hint: "use the whole model, hf:" + repo}
 	}
 	if _, ok := byName["config.json"]; !ok {
 		if list := ggufs(all); list != "" {
-			return nil, nil, &Error{Message: fmt.Sprintf("%s contains GGUF files", repo), Hint: fmt.Sprintf("choose one with hf:%s/FILE.gguf: %s", repo, list)}
+			return nil, nil, &Error{Message: fmt.Sprintf("%s contains GGUF files", repo),
+				Hint: fmt.Sprintf("choose one with hf:%s/FILE.gguf: %s", repo, list)}
 		}
 		if _, ok := byName["adapter_config.json"]; ok {
-			return nil, nil, &Error{Message: repo + " is a PEFT adapter, not a whole model", Hint: "pull its base model; base_model_name_or_path in its adapter_config.json has the name"}
+			return nil, nil, &Error{Message: repo + " is a PEFT adapter, not a whole model",
+				Hint: "pull its base model; base_model_name_or_path in its adapter_config.json has the name"}
 		}
-		return nil, nil, &Error{Message: repo + " has no config.json, so it is not a Transformers model", Hint: "look for the model in another repository"}
+		return nil, nil, &Error{Message: repo + " has no config.json, so it is not a Transformers model",
+			Hint: "look for the model in another repository"}
 	}
 	_, hasJSON := byName["tokenizer.json"]
 	_, hasPieces := byName["tokenizer.model"]
 	_, hasWords := byName["vocab.txt"] // of BERT
 	if !hasJSON && !hasPieces && !hasWords {
-		return nil, nil, &Error{Message: repo + " has neither tokenizer.json nor tokenizer.model", Hint: "look for the model in another repository; other tokenizers are not supported"}
+		return nil, nil, &Error{Message: repo + " has neither tokenizer.json nor tokenizer.model",
+			Hint: "look for the model in another repository; other tokenizers are not supported"}
 	}
 	for _, f := range all {
 		if f, ok := byName[f.Name]; ok && small.MatchString(f.Name) && (f.Name != "tokenizer.model" || !hasJSON) {
@@ -50,7 +55,8 @@ func (d *download) choose(all []file) (first, weights []file, err error) {
 	}
 	index, ok := byName[indexName]
 	if !ok {
-		return nil, nil, &Error{Message: fmt.Sprintf("%s has neither %s nor %s, and only safetensors are supported", repo, weightsName, indexName), Hint: d.hintOtherWeights(all)}
+		return nil, nil, &Error{Message: fmt.Sprintf("%s has neither %s nor %s, and only safetensors are supported",
+			repo, weightsName, indexName), Hint: d.hintOtherWeights(all)}
 	}
 	return append(first, index), nil, nil
 }
@@ -74,7 +80,8 @@ func (d *download) shards(all []file) ([]file, error) {
 	for _, name := range names {
 		f, ok := byName[name]
 		if !ok || path.Base(name) != name {
-			return nil, &Error{Message: fmt.Sprintf("%s lists the shard %s, which is missing", indexName, name), Hint: "the upload of this revision is incomplete: choose another one with hf:" + d.source.Repo + "@REVISION, or tell its owner"}
+			return nil, &Error{Message: fmt.Sprintf("%s lists the shard %s, which is missing", indexName, name),
+				Hint: "the upload of this revision is incomplete: choose another one with hf:" + d.source.Repo + "@REVISION, or tell its owner"}
 		}
 		out = append(out, f)
 	}

@@ -45,7 +45,8 @@ func New(c Config) (*Client, error) {
 		c.Endpoint = DefaultEndpoint
 	}
 	if u, err := url.Parse(c.Endpoint); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return nil, &Error{Message: fmt.Sprintf("HF_ENDPOINT is %q, which is not a valid URL", c.Endpoint), Hint: "start it with http:// or https://, as in " + DefaultEndpoint}
+		return nil, &Error{Message: fmt.Sprintf("HF_ENDPOINT is %q, which is not a valid URL", c.Endpoint),
+			Hint: "start it with http:// or https://, as in " + DefaultEndpoint}
 	}
 	c.Endpoint = strings.TrimRight(c.Endpoint, "/")
 	if c.Client == nil {
@@ -138,7 +139,8 @@ func (c *Client) list(ctx context.Context, s Source) (snapshot, error) {
 		return true, nil
 	})
 	if err == nil && (!commit.MatchString(out.Commit) || len(out.Files) == 0) {
-		err = &Error{Message: fmt.Sprintf("the response of %s for %s has no commit or no files, so this is not a Hugging Face hub", c.c.Endpoint, s), Hint: "check HF_ENDPOINT"}
+		err = &Error{Message: fmt.Sprintf("the response of %s for %s has no commit or no files, so this is not a Hugging Face hub", c.c.Endpoint, s),
+			Hint: "check HF_ENDPOINT"}
 	}
 	return out, err
 }
@@ -227,7 +229,8 @@ func (c *Client) fault(res *http.Response, s Source, name string) error {
 	if name != "" {
 		what = s.Repo + "/" + name
 	}
-	e := &Error{Status: res.StatusCode, Code: res.Header.Get("X-Error-Code"), Message: fmt.Sprintf("%s: the hub responded with %s", what, res.Status)}
+	e := &Error{Status: res.StatusCode, Code: res.Header.Get("X-Error-Code"),
+		Message: fmt.Sprintf("%s: the hub responded with %s", what, res.Status)}
 	page := c.c.Endpoint + "/" + s.Repo
 	switch {
 	case res.StatusCode == http.StatusTooManyRequests || res.StatusCode >= 500:

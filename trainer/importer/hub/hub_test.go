@@ -59,10 +59,13 @@ func newServer(t *testing.T) *server {
 	rng := rand.NewChaCha8([32]byte{1})
 	big := make([]byte, 300_000)
 	_, _ = rng.Read(big)
-	s := &server{t: t, seen: map[string]int{}, inLFS: map[string]bool{"model.safetensors": true, "tokenizer.json": true}, files: map[string][]byte{
-		"config.json": []byte(`{"a":1}`), "tokenizer.json": []byte(`{"model":{}}`), "tokenizer_config.json": []byte("{}"), "model.safetensors": big,
-		"LICENSE": []byte("text"), "README.md": []byte("---\nlicense: mit\n---\n"), "pytorch_model.bin": []byte("no"), "onnx/model.onnx": []byte("no"), ".gitattributes": []byte("no"),
-	}}
+	s := &server{t: t, seen: map[string]int{},
+		inLFS: map[string]bool{"model.safetensors": true, "tokenizer.json": true}, files: map[string][]byte{
+			"config.json": []byte(`{"a":1}`), "tokenizer.json": []byte(`{"model":{}}`),
+			"tokenizer_config.json": []byte("{}"), "model.safetensors": big,
+			"LICENSE": []byte("text"), "README.md": []byte("---\nlicense: mit\n---\n"),
+			"pytorch_model.bin": []byte("no"), "onnx/model.onnx": []byte("no"), ".gitattributes": []byte("no"),
+		}}
 	s.cdn = httptest.NewServer(http.HandlerFunc(s.fromCDN))
 	s.Server = httptest.NewServer(http.HandlerFunc(s.serve))
 	t.Cleanup(func() { s.Server.Close(); s.cdn.Close() })
@@ -166,7 +169,8 @@ func (s *server) fetch(dir, source string, token string) (hub.Fetched, []time.Du
 	var pauses []time.Duration
 	transport := &http.Transport{}
 	defer transport.CloseIdleConnections()
-	c := client(s.t, hub.Config{Endpoint: s.URL + "/", Token: token, Client: &http.Client{Transport: transport}, Now: func() time.Time { return time.Unix(1000, 0) },
+	c := client(s.t, hub.Config{Endpoint: s.URL + "/", Token: token,
+		Client: &http.Client{Transport: transport}, Now: func() time.Time { return time.Unix(1000, 0) },
 		Sleep: func(ctx context.Context, d time.Duration) error { pauses = append(pauses, d); return ctx.Err() }})
 	src, err := hub.Parse(source)
 	if err != nil {
@@ -318,7 +322,8 @@ func TestDamagedFilesAreDetected(t *testing.T) {
 		s := newServer(t)
 		times := 1
 		s.intercept = func(w http.ResponseWriter, r *http.Request, n int) bool {
-			if !strings.HasSuffix(r.URL.Path, "/"+name) || r.Method != "GET" || s.inLFS[name] && strings.HasPrefix(r.URL.Path, "/"+repo) || n > times {
+			if !strings.HasSuffix(r.URL.Path, "/"+name) || r.Method != "GET" ||
+				s.inLFS[name] && strings.HasPrefix(r.URL.Path, "/"+repo) || n > times {
 				return false
 			}
 			data := bytes.Clone(s.files[name])
@@ -383,15 +388,20 @@ func TestPermanentErrorsHaveAHint(t *testing.T) {
 		source, token, want string
 		setup               func(s *server)
 	}{
-		"gated":             {"hf:org/model", "", "HF_TOKEN", func(s *server) { s.token = "x" }},
-		"wrong token":       {"hf:org/model", "y", "accept its conditions", func(s *server) { s.token = "x" }},
-		"missing":           {"hf:org/other", "", "does not exist or is private", nil},
-		"bad token":         {"hf:org/other", "y", "does not accept the token", nil},
-		"revision":          {"hf:org/model@v9", "", "has no revision v9: choose a branch or tag from URL/org/model/tree/main", nil},
-		"no config":         {"hf:org/model", "", "no config.json", func(s *server) { delete(s.files, "config.json") }},
-		"pickled":           {"hf:org/model", "", "only safetensors are supported: check if a pull request", func(s *server) { delete(s.files, "model.safetensors") }},
-		"pickled with GGUF": {"hf:org/model", "", "hf:org/model/FILE.gguf: a.gguf", func(s *server) { delete(s.files, "model.safetensors"); s.files["a.gguf"] = nil }},
-		"no tokenizer":      {"hf:org/model", "", "neither tokenizer.json nor tokenizer.model: look", func(s *server) { delete(s.files, "tokenizer.json") }},
+		"gated":       {"hf:org/model", "", "HF_TOKEN", func(s *server) { s.token = "x" }},
+		"wrong token": {"hf:org/model", "y", "accept its conditions", func(s *server) { s.token = "x" }},
+		"missing":     {"hf:org/other", "", "does not exist or is private", nil},
+		"bad token":   {"hf:org/other", "y", "does not accept the token", nil},
+		"revision":    {"hf:org/model@v9", "", "has no revision v9: choose a branch or tag from URL/org/model/tree/main", nil},
+		"no config":   {"hf:org/model", "", "no config.json", func(s *server) { delete(s.files, "config.json") }},
+		"pickled": {"hf:org/model", "", "only safetensors are supported: check if a pull request",
+			func(s *server) { delete(s.files, "model.safetensors") }},
+		"pickled with GGUF": {"hf:org/model", "", "hf:org/model/FILE.gguf: a.gguf", func(s *server) {
+			delete(s.files, "model.safetensors")
+			s.files["a.gguf"] = nil
+		}},
+		"no tokenizer": {"hf:org/model", "", "neither tokenizer.json nor tokenizer.model: look",
+			func(s *server) { delete(s.files, "tokenizer.json") }},
 		"adapter": {"hf:org/model", "", "is a PEFT adapter, not a whole model: pull its base model", func(s *server) {
 			delete(s.files, "config.json")
 			s.files["adapter_config.json"] = nil
@@ -422,12 +432,14 @@ func TestShardsAndSingleFilesAreDownloaded(t *testing.T) {
 	s := newServer(t)
 	delete(s.files, "model.safetensors")
 	s.files["model.safetensors.index.json"] = []byte(`{"weight_map":{"x":"model-2.safetensors","y":"model-1.safetensors","z":"model-2.safetensors"}}`)
-	s.files["model-1.safetensors"], s.files["model-2.safetensors"], s.files["consolidated.safetensors"] = []byte("one"), []byte("two"), []byte("no")
+	s.files["model-1.safetensors"], s.files["model-2.safetensors"], s.files["consolidated.safetensors"] = []byte("one"),
+		[]byte("two"), []byte("no")
 	got, _, err := s.fetch(t.TempDir(), "hf:org/model@refs/pr/1", "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := append(slices.DeleteFunc(slices.Clone(needed), func(n string) bool { return n == "model.safetensors" }), "model-1.safetensors", "model-2.safetensors", "model.safetensors.index.json")
+	want := append(slices.DeleteFunc(slices.Clone(needed), func(n string) bool { return n == "model.safetensors" }),
+		"model-1.safetensors", "model-2.safetensors", "model.safetensors.index.json")
 	s.check(got, want...)
 	s.files["sub/m.Q4_K_M.gguf"] = []byte("GGUF")
 	got, _, err = s.fetch(t.TempDir(), "hf:org/model/sub/m.Q4_K_M.gguf", "")
@@ -438,8 +450,10 @@ func TestShardsAndSingleFilesAreDownloaded(t *testing.T) {
 
 func TestParse(t *testing.T) {
 	for text, want := range map[string]string{
-		"hf:a/b": "hf:a/b@main b", "hf:Org-1/Name.v2@refs/pr/3": "hf:Org-1/Name.v2@refs/pr/3 Name.v2", "hf:a/b/c.Q8_0.gguf@x": "hf:a/b/c.Q8_0.gguf@x c.Q8_0",
-		"hf:a": "", "hf:": "", "hf:a/b@": "", "hf:../b": "", "hf:a/..": "", "hf:a/b@../x": "", "hf:a/b/../c.gguf": "", "hf:a/b/c.bin": "", "hf:a b/c": "", "hf:a/b/c.gguf@x@y": "",
+		"hf:a/b": "hf:a/b@main b", "hf:Org-1/Name.v2@refs/pr/3": "hf:Org-1/Name.v2@refs/pr/3 Name.v2",
+		"hf:a/b/c.Q8_0.gguf@x": "hf:a/b/c.Q8_0.gguf@x c.Q8_0",
+		"hf:a":                 "", "hf:": "", "hf:a/b@": "", "hf:../b": "", "hf:a/..": "", "hf:a/b@../x": "",
+		"hf:a/b/../c.gguf": "", "hf:a/b/c.bin": "", "hf:a b/c": "", "hf:a/b/c.gguf@x@y": "",
 	} {
 		s, err := hub.Parse(text)
 		if got := s.String() + " " + s.Name(); (err != nil) != (want == "") || err == nil && got != want {

@@ -18,7 +18,8 @@ func lock(dir string) (unlock func(), err error) {
 	}
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		f.Close()
-		return nil, &Error{Message: fmt.Sprintf("another process is downloading the same model to %s", dir), Hint: "wait for it, or set another --cache-dir"}
+		return nil, &Error{Message: fmt.Sprintf("another process is downloading the same model to %s", dir),
+			Hint: "wait for it, or set another --cache-dir"}
 	}
 	return func() { f.Close() }, nil
 }

@@ -60,7 +60,8 @@ func explain(err error) error {
 	case errors.As(err, &dns) && dns.IsNotFound:
 		why = "the host name does not exist"
 	case errors.As(err, &authority), errors.As(err, &host), errors.As(err, &invalid):
-		return &Error{Message: fmt.Sprintf("the certificate of %s is not trusted (%v)", where, request.Err), Hint: "check HF_ENDPOINT, or set SSL_CERT_FILE to the certificates to trust"}
+		return &Error{Message: fmt.Sprintf("the certificate of %s is not trusted (%v)", where, request.Err),
+			Hint: "check HF_ENDPOINT, or set SSL_CERT_FILE to the certificates to trust"}
 	case strings.Contains(request.Err.Error(), "HTTP response to HTTPS"):
 		return &Error{Message: where + " uses http, not https", Hint: "start HF_ENDPOINT with http://"}
 	case errors.Is(err, syscall.ECONNREFUSED):

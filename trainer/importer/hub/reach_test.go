@@ -20,7 +20,8 @@ import (
 func TestAnInvalidEndpointIsRefused(t *testing.T) {
 	for _, endpoint := range []string{"127.0.0.1:8080", "localhost:8080", "hub.example", "ftp://hub.example", "https://", "http://%zz"} {
 		_, err := hub.New(hub.Config{Endpoint: endpoint})
-		if err == nil || !strings.Contains(err.Error(), "HF_ENDPOINT") || !strings.Contains(err.Error(), endpoint) || !strings.Contains(err.Error(), "http://") {
+		if err == nil || !strings.Contains(err.Error(), "HF_ENDPOINT") ||
+			!strings.Contains(err.Error(), endpoint) || !strings.Contains(err.Error(), "http://") {
 			t.Errorf("%s: %v", endpoint, err)
 		}
 	}
@@ -53,7 +54,8 @@ func TestAHubThatCannotBeReached(t *testing.T) {
 	endpoint := fmt.Sprintf("http://127.0.0.1:%d", freeport.Reserve(t))
 	notices, err := unreachable(t, endpoint, &http.Transport{})
 	var unavailable *hub.UnavailableError
-	if !errors.As(err, &unavailable) || !strings.Contains(err.Error(), "the hub at "+endpoint+" cannot be reached: connection refused (after 6 tries)") || !strings.Contains(err.Error(), "HF_ENDPOINT") {
+	if !errors.As(err, &unavailable) || !strings.Contains(err.Error(),
+		"the hub at "+endpoint+" cannot be reached: connection refused (after 6 tries)") || !strings.Contains(err.Error(), "HF_ENDPOINT") {
 		t.Errorf("%v", err)
 	}
 	if len(notices) != 5 || !strings.Contains(notices[0], "connection refused, 1s") || !strings.HasSuffix(notices[4], ", 16s") {
@@ -81,7 +83,8 @@ func TestPermanentErrorsAreNotRetried(t *testing.T) {
 	} {
 		notices, err := unreachable(t, endpoint, c.transport)
 		var fault *hub.Error
-		if !errors.As(err, &fault) || !strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), "HF_ENDPOINT") || len(notices) > 0 {
+		if !errors.As(err, &fault) || !strings.Contains(err.Error(), c.want) ||
+			!strings.Contains(err.Error(), "HF_ENDPOINT") || len(notices) > 0 {
 			t.Errorf("%s: %v after %q, want %q", endpoint, err, notices, c.want)
 		}
 	}

@@ -98,7 +98,8 @@ func TestAHubThatKeepsStallingIsAnError(t *testing.T) {
 			if !errors.As(err, &unavailable) {
 				t.Fatalf("ranges %v: %v", ranges, err)
 			}
-			for _, want := range []string{"hf:org/model@main", "model.safetensors: the hub has sent nothing for 1m0s after 1000 of 300000 bytes", "tries)", "try again later", "will continue where it stopped"} {
+			for _, want := range []string{"hf:org/model@main", "model.safetensors: the hub has sent nothing for 1m0s after 1000 of 300000 bytes",
+				"tries)", "try again later", "will continue where it stopped"} {
 				if !strings.Contains(err.Error(), want) {
 					t.Errorf("ranges %v: %v, want %q", ranges, err, want)
 				}
@@ -122,7 +123,8 @@ func givesUpWithoutResponse(t *testing.T, s *server) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Fetch(context.Background(), src, t.TempDir(), hub.Hooks{}); err == nil || !strings.Contains(err.Error(), "sent nothing for 1m0s (after 2 tries)") {
+	if _, err := c.Fetch(context.Background(), src, t.TempDir(), hub.Hooks{}); err == nil ||
+		!strings.Contains(err.Error(), "sent nothing for 1m0s (after 2 tries)") {
 		t.Errorf("%v", err)
 	}
 }

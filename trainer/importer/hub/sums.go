@@ -54,7 +54,8 @@ func (d *download) completeSums(ctx context.Context, files []file) error {
 			tag = strings.Trim(strings.TrimPrefix(tag, "W/"), `"`)
 			n, err := strconv.ParseInt(size, 10, 64)
 			if err != nil || n < 0 || !sum256.MatchString(tag) && !commit.MatchString(tag) {
-				return false, &Error{Message: fmt.Sprintf("the hub has no size or checksum for %s", f.Name), Hint: "use another hub, or download the model with the hub's own tools and import the folder"}
+				return false, &Error{Message: fmt.Sprintf("the hub has no size or checksum for %s", f.Name),
+					Hint: "use another hub, or download the model with the hub's own tools and import the folder"}
 			}
 			f.Size, f.BlobID = n, tag
 			if sum256.MatchString(tag) {

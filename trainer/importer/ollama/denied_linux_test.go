@@ -28,7 +28,8 @@ func TestAStoreWithoutReadPermission(t *testing.T) {
 		t.Cleanup(func() { _ = os.Chmod(filepath.Join(closed, part), 0o755) })
 		asOther(func() {
 			_, err := ollama.Find(context.Background(), []string{closed}, "ollama:m")
-			if err == nil || !strings.Contains(err.Error(), "no permission to read Ollama's models in "+closed) || !strings.Contains(err.Error(), "usermod -aG ollama") {
+			if err == nil || !strings.Contains(err.Error(), "no permission to read Ollama's models in "+closed) ||
+				!strings.Contains(err.Error(), "usermod -aG ollama") {
 				t.Errorf("%s: %v", part, err)
 			}
 			if part == "blobs" { // the manifest was found, so no other store is searched

@@ -59,7 +59,8 @@ func TestFindReadsAllLayersOfAModel(t *testing.T) {
 			t.Fatalf("%s: %v", source, err)
 		}
 		data, err := os.ReadFile(m.Path)
-		if err != nil || string(data) != "GGUF and more" || m.Template != "{{ .Prompt }}" || m.System != "Be brief." || m.License != "MIT" || m.Size != 13 || !strings.HasPrefix(source, "ollama:"+strings.TrimSuffix(m.Name, ":latest")) {
+		if err != nil || string(data) != "GGUF and more" || m.Template != "{{ .Prompt }}" || m.System != "Be brief." ||
+			m.License != "MIT" || m.Size != 13 || !strings.HasPrefix(source, "ollama:"+strings.TrimSuffix(m.Name, ":latest")) {
 			t.Errorf("%s: %+v, %q, %v", source, m, data, err)
 		}
 	}

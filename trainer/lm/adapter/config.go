@@ -107,7 +107,8 @@ func (c Config) Check() error {
 // weights. Of PEFT's other methods, gaussian, eva and orthogonal do not.
 func changesBase(init any) bool {
 	name, _ := init.(string)
-	return slices.ContainsFunc([]string{"pissa", "olora", "corda", "loftq", "lora_ga"}, func(method string) bool { return strings.HasPrefix(name, method) })
+	return slices.ContainsFunc([]string{"pissa", "olora", "corda", "loftq", "lora_ga"},
+		func(method string) bool { return strings.HasPrefix(name, method) })
 }
 
 // Encode returns the file's content: JSON with sorted keys, indented by two spaces.

@@ -31,7 +31,8 @@ func Explain(data []byte, err error) error {
 		if key == "" {
 			key = "the value"
 		}
-		return &typeFault{fmt.Sprintf("%s%s is %s, want %s: correct the file or fetch it again", at(data, kind.Offset), key, found(what), wanted(kind.Type)), err}
+		return &typeFault{fmt.Sprintf("%s%s is %s, want %s: correct the file or fetch it again",
+			at(data, kind.Offset), key, found(what), wanted(kind.Type)), err}
 	}
 	return err
 }

@@ -40,7 +40,8 @@ func TestErrorsNameTheLineAndKeyOfTheFile(t *testing.T) {
 			t.Errorf("%q: %v, want %q", text, err, want)
 		}
 	}
-	if err := jsonfault.Explain(nil, json.Unmarshal([]byte(`{"size":[]}`), &example{})); err == nil || !strings.HasPrefix(err.Error(), "size is a list") {
+	if err := jsonfault.Explain(nil, json.Unmarshal([]byte(`{"size":[]}`), &example{})); err == nil ||
+		!strings.HasPrefix(err.Error(), "size is a list") {
 		t.Errorf("with nil data: %v", err)
 	}
 	other := errors.New("another")

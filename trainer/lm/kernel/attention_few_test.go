@@ -12,7 +12,8 @@ import (
 // whole sequence. The test covers few queries, which read the cache in place, and more.
 func TestQueriesWithACacheMatchTheWholeSequence(t *testing.T) {
 	rng := rand.New(rand.NewPCG(8, 1))
-	for _, hd := range []kernel.Heads{{Q: 4, KV: 2, Dim: 10}, {Q: 6, KV: 2, Dim: 64}, {Q: 2, KV: 2, Dim: 32, Window: 9, Scale: 0.3}, {Q: 2, KV: 1, Dim: 96, Window: 1}} {
+	for _, hd := range []kernel.Heads{{Q: 4, KV: 2, Dim: 10}, {Q: 6, KV: 2, Dim: 64},
+		{Q: 2, KV: 2, Dim: 32, Window: 9, Scale: 0.3}, {Q: 2, KV: 1, Dim: 96, Window: 1}} {
 		const n = 75
 		width := hd.Q * hd.Dim
 		q, k, v := random(rng, n*width), random(rng, n*hd.KV*hd.Dim), random(rng, n*hd.KV*hd.Dim)

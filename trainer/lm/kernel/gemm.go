@@ -218,7 +218,8 @@ func (t *tile) gemmBlock(s *scratch, c Matrix, add bool, terms []Term, m0, m1, n
 
 // run computes tiles of mr rows and nw columns. Micro-kernels always write complete tiles, so
 // narrower tiles need a buffer.
-func (t *tile) run(kernel microKernel, s *scratch, c []float32, ldc int, a []float32, rs, cs int, b []float32, mr, nw, kc int, add bool, tiles int) {
+func (t *tile) run(kernel microKernel, s *scratch, c []float32, ldc int,
+	a []float32, rs, cs int, b []float32, mr, nw, kc int, add bool, tiles int) {
 	w := t.width(nw)
 	if nw == w {
 		kernel(c, ldc, a, rs, cs, b, kc, add, 1, tiles)

@@ -18,7 +18,8 @@ func asmDotIntegers() func(out []float32, left blocksOf8, codes []byte, scales [
 	return wrapDotIntegers(loop)
 }
 
-func wrapDotIntegers(loop func(out *float32, codes, magnitudes *byte, left *float32, w *byte, scales *float32, blocks, rows int)) func(out []float32, left blocksOf8, codes []byte, scales []float32) {
+func wrapDotIntegers(loop func(out *float32, codes, magnitudes *byte, left *float32, w *byte,
+	scales *float32, blocks, rows int)) func(out []float32, left blocksOf8, codes []byte, scales []float32) {
 	return func(out []float32, left blocksOf8, codes []byte, scales []float32) {
 		n := left.blocks
 		if len(out) == 0 || n == 0 {

@@ -27,7 +27,8 @@ func loops(isa ISA) (tile, vector) {
 	if isa >= AVX512 {
 		// With LoRA's small ranks, wide tiles would be half empty.
 		narrow := t
-		t = tile{mr: 12, nr: 32, pack: asmPackers(), decode: asmDequantize, full: wrap(micro512Full[:]), half: wrap(micro512Half[:]), narrow: &narrow}
+		t = tile{mr: 12, nr: 32, pack: asmPackers(), decode: asmDequantize,
+			full: wrap(micro512Full[:]), half: wrap(micro512Half[:]), narrow: &narrow}
 		if isa == AVX512BF16 {
 			t.withPairs()
 		}

@@ -65,7 +65,8 @@ func (q *Quantized) SetRow(r int, values []float32) {
 	}
 	if q.quantize != nil {
 		at, size := r*q.blocks, QuantBlock
-		row := blocksOf8{blocks: q.blocks, codes: q.codes[at*size : (at+q.blocks)*size], magnitudes: make([]byte, q.blocks*size), scales: q.scales[at : at+q.blocks]}
+		row := blocksOf8{blocks: q.blocks, codes: q.codes[at*size : (at+q.blocks)*size],
+			magnitudes: make([]byte, q.blocks*size), scales: q.scales[at : at+q.blocks]}
 		row.roundRow(q.quantize, values)
 		return
 	}

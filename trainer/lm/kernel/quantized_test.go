@@ -155,7 +155,8 @@ func BenchmarkOneRow(b *testing.B) {
 	q8, _ := quantized(rng, 8, n, k)
 	q4, _ := quantized(rng, 4, n, k)
 	integers := integerMatrix(rng, n, k)
-	for name, w := range map[string]kernel.Matrix{"bf16": kernel.BF16(make([]uint16, n*k), n, k), "8-bit": q8.Matrix(), "4-bit": q4.Matrix(), "integers": integers.Matrix()} {
+	for name, w := range map[string]kernel.Matrix{"bf16": kernel.BF16(make([]uint16, n*k), n, k),
+		"8-bit": q8.Matrix(), "4-bit": q4.Matrix(), "integers": integers.Matrix()} {
 		b.Run(name, func(b *testing.B) {
 			e := kernel.New(kernel.Best())
 			for b.Loop() {

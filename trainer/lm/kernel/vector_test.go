@@ -135,7 +135,8 @@ func TestExponentialsAtTheEdges(t *testing.T) {
 // its gradients, with a simple float64 implementation. It covers attention without a
 // window, and windows narrower and wider than the kernel's blocks of rows.
 func TestAttentionEqualsTheFormula(t *testing.T) {
-	for _, hd := range []kernel.Heads{{Q: 4, KV: 2, Dim: 10}, {Q: 4, KV: 2, Dim: 10, Window: 1, Scale: 0.2}, {Q: 4, KV: 2, Dim: 10, Window: 7}, {Q: 4, KV: 2, Dim: 10, Window: 110, Scale: 0.7}} {
+	for _, hd := range []kernel.Heads{{Q: 4, KV: 2, Dim: 10}, {Q: 4, KV: 2, Dim: 10, Window: 1, Scale: 0.2},
+		{Q: 4, KV: 2, Dim: 10, Window: 7}, {Q: 4, KV: 2, Dim: 10, Window: 110, Scale: 0.7}} {
 		checkAttention(t, hd)
 	}
 }

@@ -50,7 +50,8 @@ const (
 
 var (
 	llamaNorms = [numNorms]string{attnNorm: "input_layernorm", mlpNorm: "post_attention_layernorm"}
-	qwen3Norms = [numNorms]string{attnNorm: "input_layernorm", qNorm: "self_attn.q_norm", kNorm: "self_attn.k_norm", mlpNorm: "post_attention_layernorm"}
+	qwen3Norms = [numNorms]string{attnNorm: "input_layernorm", qNorm: "self_attn.q_norm",
+		kNorm: "self_attn.k_norm", mlpNorm: "post_attention_layernorm"}
 	gemmaNorms = [numNorms]string{
 		attnNorm: "input_layernorm", qNorm: "self_attn.q_norm", kNorm: "self_attn.k_norm", attnOutNorm: "post_attention_layernorm",
 		mlpNorm: "pre_feedforward_layernorm", mlpOutNorm: "post_feedforward_layernorm",

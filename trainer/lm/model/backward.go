@@ -46,7 +46,8 @@ func (m *Model) blockBackward(l int, a *acts, r rows, x, dx []float32) {
 	m.projectGrad(l, a, r, []int{downProj}, h, [][]float32{m.normGrad(&b.norms[mlpOutNorm], &a.mlpOut, dx)}, dh)
 	m.gatedGrad(a.gate, a.up, dh)
 	dxn := buf(&w.dxn, t*d)
-	m.projectGrad(l, a, r, []int{gateProj, upProj}, m.normed(l, []int{gateProj, upProj}, a.mid, a.inv2, mlpNorm), [][]float32{a.gate, a.up}, dxn)
+	m.projectGrad(l, a, r, []int{gateProj, upProj},
+		m.normed(l, []int{gateProj, upProj}, a.mid, a.inv2, mlpNorm), [][]float32{a.gate, a.up}, dxn)
 	e.RMSNormGrad(dx, b.norms[mlpNorm].grad, dxn, a.mid, a.inv2, b.norms[mlpNorm].gain())
 
 	// mid = x + norm(o(attention(q, k, v)))
@@ -61,7 +62,8 @@ func (m *Model) blockBackward(l int, a *acts, r rows, x, dx []float32) {
 	if l == 0 && m.embedG == nil {
 		dxn = nil // no trainable tensor before this layer
 	}
-	m.projectGrad(l, a, r, []int{qProj, kProj, vProj}, m.normed(l, []int{qProj, kProj, vProj}, x, a.inv1, attnNorm), [][]float32{dq, dk, dv}, dxn)
+	m.projectGrad(l, a, r, []int{qProj, kProj, vProj},
+		m.normed(l, []int{qProj, kProj, vProj}, x, a.inv1, attnNorm), [][]float32{dq, dk, dv}, dxn)
 	if dxn != nil {
 		e.RMSNormGrad(dx, b.norms[attnNorm].grad, dxn, x, a.inv1, b.norms[attnNorm].gain())
 	}

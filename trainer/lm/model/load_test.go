@@ -217,10 +217,14 @@ func TestBothSpellingsOfRotaryParametersAreRead(t *testing.T) {
 		theta float64
 		kind  string
 	}{
-		`"rope_parameters":{"rope_type":"default","rope_theta":500000.0}`:                                                                          {500000, ""},
-		`"rope_parameters":{"rope_theta":20000.0}`:                                                                                                 {20000, ""},
-		`"rope_parameters":{"rope_type":"linear","factor":2.0,"rope_theta":500000.0}`:                                                              {500000, "linear"},
-		`"rope_scaling":{"type":"linear","factor":2.0}`:                                                                                            {100000, "linear"},
+		`"rope_parameters":{"rope_type":"default","rope_theta":500000.0}`: {500000,
+			""},
+		`"rope_parameters":{"rope_theta":20000.0}`: {20000,
+			""},
+		`"rope_parameters":{"rope_type":"linear","factor":2.0,"rope_theta":500000.0}`: {500000,
+			"linear"},
+		`"rope_scaling":{"type":"linear","factor":2.0}`: {100000,
+			"linear"},
 		`"rope_scaling":{"rope_type":"llama3","factor":32.0,"low_freq_factor":1.0,"high_freq_factor":4.0,"original_max_position_embeddings":8192}`: {100000, "llama3"},
 	} {
 		c, err := model.ParseConfig([]byte(strings.TrimSuffix(smolConfig, "}") + "," + change + "}"))

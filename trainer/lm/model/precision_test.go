@@ -67,7 +67,8 @@ func TestThePrecisionOfTheBaseHardlyChangesTheLoss(t *testing.T) {
 		p        model.Precision
 		within   float64 // nats per target
 		atLeast0 bool    // differs at all
-	}{{model.Stored, 0, false}, {model.F32, 0, false}, {model.BF16, 0.01, true}, {model.Int8, 0.01, true}, {model.Q8, 0.01, true}, {model.Int4, 0.1, true}} {
+	}{{model.Stored, 0, false}, {model.F32, 0, false}, {model.BF16, 0.01, true},
+		{model.Int8, 0.01, true}, {model.Q8, 0.01, true}, {model.Int4, 0.1, true}} {
 		got, _, err := loadAs(t, src, cfg, c.p).Loss(batch)
 		if err != nil {
 			t.Fatal(err)

@@ -42,7 +42,8 @@ func TestStreamedGivesTheLogitsOfTheWholeModel(t *testing.T) {
 		NumHeads: 4, NumKVHeads: 2, HeadDim: 8, VocabSize: 50, MaxPositions: 64, RMSNormEps: 1e-5, RopeTheta: 10000,
 	}
 	gemma := base
-	gemma.Architectures, gemma.ModelType, gemma.HiddenAct, gemma.TieWordEmbeddings = []string{"Gemma3ForCausalLM"}, "gemma3_text", "gelu_pytorch_tanh", true
+	gemma.Architectures, gemma.ModelType, gemma.HiddenAct, gemma.TieWordEmbeddings = []string{"Gemma3ForCausalLM"},
+		"gemma3_text", "gelu_pytorch_tanh", true
 	gemma.SlidingWindow, gemma.LayerTypes = &window, []string{"sliding_attention", "full_attention", "sliding_attention"}
 	gemma.RopeLocalTheta, gemma.QueryScalar = 500, 8
 	qwen := base

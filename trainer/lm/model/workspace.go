@@ -66,7 +66,8 @@ func (a *acts) reserve(c Config, arch *architecture, t int) {
 		norm       int
 		kept       *normed
 		rows, size int
-	}{{qNorm, &a.qNormed, t * c.NumHeads, c.HeadDim}, {kNorm, &a.kNormed, t * c.NumKVHeads, c.HeadDim}, {attnOutNorm, &a.attnOut, t, d}, {mlpOutNorm, &a.mlpOut, t, d}} {
+	}{{qNorm, &a.qNormed, t * c.NumHeads, c.HeadDim}, {kNorm, &a.kNormed, t * c.NumKVHeads, c.HeadDim},
+		{attnOutNorm, &a.attnOut, t, d}, {mlpOutNorm, &a.mlpOut, t, d}} {
 		if arch.norms[n.norm] != "" {
 			buf(&n.kept.x, n.rows*n.size)
 			buf(&n.kept.inv, n.rows)

@@ -92,9 +92,11 @@ func readBERT(path string, s shape) (*bert, error) {
 	for i := range s.Layers {
 		at := fmt.Sprintf("bert.encoder.layer.%d.", i)
 		b.layers = append(b.layers, layer{
-			query: r.linear(at+"attention.self.query", h, h), key: r.linear(at+"attention.self.key", h, h), value: r.linear(at+"attention.self.value", h, h),
+			query: r.linear(at+"attention.self.query", h, h),
+			key:   r.linear(at+"attention.self.key", h, h), value: r.linear(at+"attention.self.value", h, h),
 			mixed: r.linear(at+"attention.output.dense", h, h), afterAttention: r.norm(at+"attention.output.LayerNorm", h),
-			up: r.linear(at+"intermediate.dense", h, s.Inner), down: r.linear(at+"output.dense", s.Inner, h), afterInner: r.norm(at+"output.LayerNorm", h),
+			up:   r.linear(at+"intermediate.dense", h, s.Inner),
+			down: r.linear(at+"output.dense", s.Inner, h), afterInner: r.norm(at+"output.LayerNorm", h),
 		})
 	}
 	return b, r.err
@@ -153,7 +155,8 @@ func (b *bert) apply(l linear, out, in []float32) {
 	for i := range rows {
 		copy(out[i*l.out:], l.bias)
 	}
-	b.kernel.Gemm(kernel.Product{C: kernel.F32(out, rows, l.out), Add: true, Terms: []kernel.Term{{A: kernel.F32(in, rows, l.in), B: kernel.F32(l.w, l.out, l.in).T()}}})
+	b.kernel.Gemm(kernel.Product{C: kernel.F32(out, rows, l.out), Add: true,
+		Terms: []kernel.Term{{A: kernel.F32(in, rows, l.in), B: kernel.F32(l.w, l.out, l.in).T()}}})
 }
 
 // attend mixes the values of one sequence, in which every token sees every other.

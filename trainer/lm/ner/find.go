@@ -24,7 +24,8 @@ const (
 )
 
 // kinds maps the labels that published models use.
-var kinds = map[string]Kind{"PER": Person, "PERSON": Person, "LOC": Place, "LOCATION": Place, "GPE": Place, "ORG": Organization, "ORGANIZATION": Organization}
+var kinds = map[string]Kind{"PER": Person, "PERSON": Person, "LOC": Place,
+	"LOCATION": Place, "GPE": Place, "ORG": Organization, "ORGANIZATION": Organization}
 
 // Name is a name in a text, as a half-open range of bytes.
 type Name struct {
@@ -59,7 +60,8 @@ func readShape(dir string) (s shape, labels []label, err error) {
 		return s, nil, fmt.Errorf("config.json: %w", err)
 	}
 	if s.ModelType != "bert" || !slices.Contains(s.Arch, "BertForTokenClassification") || s.Act != "gelu" {
-		return s, nil, fmt.Errorf("this is %s (%s): only BERT models for token classification can find names", strings.Join(s.Arch, ", "), s.ModelType)
+		return s, nil, fmt.Errorf("this is %s (%s): only BERT models for token classification can find names",
+			strings.Join(s.Arch, ", "), s.ModelType)
 	}
 	if s.Hidden <= 0 || s.Heads <= 0 || s.Hidden%s.Heads != 0 || s.Layers <= 0 || s.Inner <= 0 || s.Positions <= 2 || s.Vocab <= 0 {
 		return s, nil, errors.New("config.json: the sizes of the model are missing or do not fit together")

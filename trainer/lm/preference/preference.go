@@ -109,7 +109,8 @@ func kto(beta float64, e Example, shift float64) Score {
 		sign = -1
 	}
 	value := sigmoid(sign * beta * (e.Answer.gain() - shift))
-	return Score{Loss: 1 - value, Slope: -sign * beta * value * (1 - value), Reward: beta * e.Answer.gain(), OtherReward: beta * e.Other.gain()}
+	return Score{Loss: 1 - value, Slope: -sign * beta * value * (1 - value),
+		Reward: beta * e.Answer.gain(), OtherReward: beta * e.Other.gain()}
 }
 
 func sigmoid(x float64) float64 {

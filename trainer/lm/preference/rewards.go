@@ -58,7 +58,8 @@ func (t Tally) Rewards() *Rewards {
 	if t.Examples == 0 {
 		return nil
 	}
-	r := &Rewards{Chosen: t.Chosen / float64(max(1, t.Good)), Rejected: t.Rejected / float64(max(1, t.Bad)), Accuracy: t.Right / float64(t.Examples)}
+	r := &Rewards{Chosen: t.Chosen / float64(max(1, t.Good)),
+		Rejected: t.Rejected / float64(max(1, t.Bad)), Accuracy: t.Right / float64(t.Examples)}
 	r.Margin = r.Chosen - r.Rejected
 	return r
 }

@@ -34,7 +34,8 @@ func AskingFor(task, instruction string) Asking {
 		if instruction == firstParagraph(QA("", "?", "")) {
 			withContext = firstParagraph(QA("?", "?", ""))
 		}
-		return Asking{Openings: slices.Compact([]Opening{{If: instruction}, {If: withContext}, {If: "Context: ", Add: withContext + "\n\n"}, {Add: instruction + below}})}
+		return Asking{Openings: slices.Compact([]Opening{{If: instruction}, {If: withContext},
+			{If: "Context: ", Add: withContext + "\n\n"}, {Add: instruction + below}})}
 	}
 	return Asking{Openings: []Opening{{If: instruction}, {Add: instruction + below}}}
 }

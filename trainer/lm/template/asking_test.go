@@ -36,7 +36,8 @@ func TestAQuestionGetsWhatTheTrainingAdded(t *testing.T) {
 		{"extraction", "Extract the information from the text. Answer with JSON and nothing else.", "my box", template.Extraction("my box", "")},
 		{"qa", "Answer the question.", "Where?", template.QA("", "Where?", "")},
 		{"qa", "Answer the question.", "Context: a box\n\nQuestion: Where?", template.QA("a box", "Where?", "")},
-		{"qa", "In one word!", "Context: a box\n\nQuestion: Where?", []template.Message{{Role: "user", Content: "In one word!\n\nContext: a box\n\nQuestion: Where?"}}},
+		{"qa", "In one word!", "Context: a box\n\nQuestion: Where?",
+			[]template.Message{{Role: "user", Content: "In one word!\n\nContext: a box\n\nQuestion: Where?"}}},
 		{"chat", "Be brief.", "Hi", []template.Message{{Role: "system", Content: "Be brief."}, {Role: "user", Content: "Hi"}}},
 		{"completion", "A poem:", "Roses", []template.Message{{Role: "user", Content: "A poem:\n\nRoses"}}},
 		{"chat", "", "Hi", []template.Message{{Role: "user", Content: "Hi"}}},
@@ -90,7 +91,8 @@ func TestEveryTemplateAsksAsInTraining(t *testing.T) {
 			for _, question := range []string{"my box", "Context: a\n\nQuestion: b", "Answer the question.\n\nQuestion: c", "Größe {{ x }}"} {
 				for _, messages := range [][]template.Message{
 					{{Role: "user", Content: question}},
-					{{Role: "system", Content: "s"}, {Role: "user", Content: question}, {Role: "assistant", Content: "yes"}, {Role: "user", Content: "more"}},
+					{{Role: "system", Content: "s"}, {Role: "user", Content: question},
+						{Role: "assistant", Content: "yes"}, {Role: "user", Content: "more"}},
 				} {
 					want, err := plain.Prompt(a.Messages(messages))
 					if err != nil {

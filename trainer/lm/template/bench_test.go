@@ -9,7 +9,8 @@ import (
 
 // BenchmarkRender renders one training example with a model's own template.
 func BenchmarkRender(b *testing.B) {
-	messages := []template.Message{{Role: "user", Content: strings.Repeat("Classify this text, please. ", 15)}, {Role: "assistant", Content: "billing"}}
+	messages := []template.Message{{Role: "user", Content: strings.Repeat("Classify this text, please. ", 15)},
+		{Role: "assistant", Content: "billing"}}
 	for _, name := range []string{"qwen3", "gemma3", "llama3_2", "smollm2"} {
 		tmpl, err := own(b, name)
 		if err != nil {

@@ -38,7 +38,8 @@ func TestAnswersKeepTheWhiteSpaceAtTheirEnds(t *testing.T) {
 		all[name] = builtin(t, name)
 	}
 	for name, tmpl := range all {
-		got, _ := learnedBy(t, tmpl, "", template.Message{Role: "user", Content: "a"}, template.Message{Role: "assistant", Content: first}, template.Message{Role: "user", Content: "b"}, template.Message{Role: "assistant", Content: last})
+		got, _ := learnedBy(t, tmpl, "", template.Message{Role: "user", Content: "a"}, template.Message{Role: "assistant", Content: first},
+			template.Message{Role: "user", Content: "b"}, template.Message{Role: "assistant", Content: last})
 		if end := tmpl.Stop()[0]; len(got) != 2 || got[0] != first+end || !strings.HasSuffix(got[1], last+end) {
 			t.Errorf("%s learns %q", name, got)
 		}
@@ -71,7 +72,8 @@ func TestToolCallsAreWrittenByTheModelsTemplate(t *testing.T) {
 	}
 	tmpl := builtin(t, template.ToolsName)
 	call := "<tool_call>\n{\"name\": \"stock\", \"arguments\": {\"item\": \"bell\", \"all\": true}}\n</tool_call><|im_end|>"
-	if got, whole := learnedBy(t, tmpl, stockTool, stockTalk...); !slices.Equal(got, []string{call, "Seven bells are left.<|im_end|>"}) || !strings.Contains(whole, `"description": "Count items"`) {
+	if got, whole := learnedBy(t, tmpl, stockTool, stockTalk...); !slices.Equal(got, []string{call, "Seven bells are left.<|im_end|>"}) ||
+		!strings.Contains(whole, `"description": "Count items"`) {
 		t.Errorf("%s learns %q of %q", template.ToolsName, got, whole)
 	}
 	for _, name := range []string{"smollm2", "gemma", "phi3_5"} {
@@ -91,7 +93,8 @@ func TestReasoningIsLearnedIfTheTemplateWritesIt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, _ := learnedBy(t, qwen, "", talk...); !qwen.Writes().Reasoning || !slices.Equal(got, []string{"<think>\n3 + 4 = 7\n</think>\n\nSeven.<|im_end|>"}) {
+	if got, _ := learnedBy(t, qwen, "", talk...); !qwen.Writes().Reasoning ||
+		!slices.Equal(got, []string{"<think>\n3 + 4 = 7\n</think>\n\nSeven.<|im_end|>"}) {
 		t.Errorf("learned %q", got)
 	}
 	if builtin(t, "chatml").Writes().Reasoning {
@@ -100,20 +103,23 @@ func TestReasoningIsLearnedIfTheTemplateWritesIt(t *testing.T) {
 }
 
 func TestASkippedAnswerIsOnlyContext(t *testing.T) {
-	talk := []template.Message{{Role: "user", Content: "Two and two?"}, {Role: "assistant", Content: "Five.", Skip: true}, {Role: "user", Content: "Sure?"}, {Role: "assistant", Content: "Four."}}
+	talk := []template.Message{{Role: "user", Content: "Two and two?"}, {Role: "assistant", Content: "Five.", Skip: true},
+		{Role: "user", Content: "Sure?"}, {Role: "assistant", Content: "Four."}}
 	qwen, err := own(t, "qwen2_5")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, tmpl := range []*template.Template{qwen, builtin(t, "chatml")} {
-		if got, whole := learnedBy(t, tmpl, "", talk...); !slices.Equal(got, []string{"Four.<|im_end|>"}) || !strings.Contains(whole, "Five.<|im_end|>") {
+		if got, whole := learnedBy(t, tmpl, "", talk...); !slices.Equal(got, []string{"Four.<|im_end|>"}) ||
+			!strings.Contains(whole, "Five.<|im_end|>") {
 			t.Errorf("%s learns %q of %q", tmpl.Name(), got, whole)
 		}
 	}
 }
 
 func TestWithoutToolsTheTemplateForToolsIsChatML(t *testing.T) {
-	talk := []template.Message{{Role: "system", Content: " S\n"}, {Role: "user", Content: "Q\n\n"}, {Role: "assistant", Content: "\tA"}, {Role: "user", Content: ""}, {Role: "assistant", Content: "B "}}
+	talk := []template.Message{{Role: "system", Content: " S\n"}, {Role: "user", Content: "Q\n\n"},
+		{Role: "assistant", Content: "\tA"}, {Role: "user", Content: ""}, {Role: "assistant", Content: "B "}}
 	tools, chatml := builtin(t, template.ToolsName), builtin(t, "chatml")
 	for _, messages := range [][]template.Message{talk, talk[1:], talk[:3]} {
 		got, err := tools.Render(messages)

@@ -20,7 +20,8 @@ func FromOllama(text, eos string) string {
 		return ""
 	}
 	parsed, err := gotemplate.New("").Funcs(gotemplate.FuncMap{
-		"json": func(any) string { return "" }, "currentDate": func(...any) string { return "" }, "yesterdayDate": func(...any) string { return "" },
+		"json": func(any) string { return "" }, "currentDate": func(...any) string { return "" },
+		"yesterdayDate":    func(...any) string { return "" },
 		"toTypeScriptType": func(any) string { return "" },
 	}).Parse(text)
 	if err != nil {
@@ -32,7 +33,8 @@ func FromOllama(text, eos string) string {
 			continue
 		}
 		same := true
-		for _, messages := range [][]Message{{{Role: RoleUser, Content: probeUser}}, {{Role: RoleSystem, Content: probeSystem}, {Role: RoleUser, Content: probeUser}}} {
+		for _, messages := range [][]Message{{{Role: RoleUser, Content: probeUser}},
+			{{Role: RoleSystem, Content: probeSystem}, {Role: RoleUser, Content: probeUser}}} {
 			want, err := t.Prompt(messages)
 			got, ok := asOllama(parsed, messages)
 			same = same && err == nil && ok && strings.TrimSpace(got) == strings.TrimSpace(want)
@@ -46,7 +48,8 @@ func FromOllama(text, eos string) string {
 
 // asOllama renders a prompt like Ollama, up to the beginning of the answer.
 func asOllama(t *gotemplate.Template, messages []Message) (string, bool) {
-	data := map[string]any{"Messages": messages, "System": "", "Prompt": "", "Response": probeAnswer, "First": true, "Suffix": "", "Tools": nil}
+	data := map[string]any{"Messages": messages, "System": "", "Prompt": "",
+		"Response": probeAnswer, "First": true, "Suffix": "", "Tools": nil}
 	for _, m := range messages {
 		switch m.Role {
 		case RoleSystem:

@@ -54,7 +54,8 @@ func newOwn(source string, tokens map[string]any) (*own, error) {
 		return nil, err
 	}
 	if strings.Count(whole, probeAnswer) != 1 || strings.Count(whole, probeUser) != 1 {
-		return nil, fmt.Errorf("it renders a question %d times and an answer %d times instead of once", strings.Count(whole, probeUser), strings.Count(whole, probeAnswer))
+		return nil, fmt.Errorf("it renders a question %d times and an answer %d times instead of once",
+			strings.Count(whole, probeUser), strings.Count(whole, probeAnswer))
 	}
 	if !strings.HasPrefix(whole, prompt) {
 		return nil, &PrefixError{Prompt: prompt, Whole: whole}
@@ -205,7 +206,8 @@ func (o *own) endOf(messages []Message, i int, tools, whole string) (int, error)
 // content. The texts with these and with other calls are the same from the end of the last call on.
 func (o *own) endOfCalls(messages []Message, i int, tools, whole string) (int, error) {
 	other := slices.Clone(messages)
-	other[i].ToolCalls = `[{"id":"call00000","type":"function","function":{"name":"` + probeUser + `","arguments":{"` + probeUser + `":"` + probeAnswer + `"}}}]`
+	other[i].ToolCalls = `[{"id":"call00000","type":"function","function":{"name":"` +
+		probeUser + `","arguments":{"` + probeUser + `":"` + probeAnswer + `"}}}]`
 	text, err := o.text(other, tools, false)
 	if err != nil {
 		return 0, err

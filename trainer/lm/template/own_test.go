@@ -67,7 +67,8 @@ func TestTheLossOfAModelsTemplateIsOnTheAnswers(t *testing.T) {
 			if tmpl.Name() != template.OwnName || !tmpl.Ends() || !slices.Equal(tmpl.Stop(), []string{want.stop}) {
 				t.Errorf("name %s, ends %v, stop %q, want %q", tmpl.Name(), tmpl.Ends(), tmpl.Stop(), want.stop)
 			}
-			messages := []template.Message{{Role: "user", Content: "first question"}, {Role: "assistant", Content: "one"}, {Role: "user", Content: "second one"}, {Role: "assistant", Content: "two"}}
+			messages := []template.Message{{Role: "user", Content: "first question"}, {Role: "assistant", Content: "one"},
+				{Role: "user", Content: "second one"}, {Role: "assistant", Content: "two"}}
 			if want.system {
 				messages = append([]template.Message{{Role: "system", Content: "be brief"}}, messages...)
 			}
@@ -85,11 +86,13 @@ func TestTheLossOfAModelsTemplateIsOnTheAnswers(t *testing.T) {
 				t.Errorf("learned %q of %q", got, join(segments))
 			}
 			prompt, err := tmpl.Prompt(messages[:len(messages)-1])
-			if err != nil || !strings.HasPrefix(join(segments), prompt) || !strings.HasSuffix(join(segments[:len(segments)-1]), want.last) && !strings.HasSuffix(join(segments), want.last) {
+			if err != nil || !strings.HasPrefix(join(segments), prompt) ||
+				!strings.HasSuffix(join(segments[:len(segments)-1]), want.last) && !strings.HasSuffix(join(segments), want.last) {
 				t.Errorf("prompt %q, %v, whole %q", prompt, err, join(segments))
 			}
 			if !want.system {
-				if _, err := tmpl.Render([]template.Message{{Role: "system", Content: "x"}, {Role: "user", Content: "y"}}); err == nil || !strings.Contains(err.Error(), "system message") {
+				if _, err := tmpl.Render([]template.Message{{Role: "system", Content: "x"}, {Role: "user", Content: "y"}}); err == nil ||
+					!strings.Contains(err.Error(), "system message") {
 					t.Errorf("a system message: %v", err)
 				}
 			}
@@ -118,7 +121,8 @@ func TestThePromptOfAModelsTemplateMatchesTraining(t *testing.T) {
 		text := rapid.StringMatching(`[a-zé<|> \n{}%]{0,12}[a-z]`) // Ministral rejects empty answers
 		var messages []template.Message
 		for range rapid.IntRange(1, 3).Draw(rt, "turns") {
-			messages = append(messages, template.Message{Role: "user", Content: text.Draw(rt, "user")}, template.Message{Role: "assistant", Content: strings.TrimSpace(text.Draw(rt, "assistant"))})
+			messages = append(messages, template.Message{Role: "user", Content: text.Draw(rt, "user")},
+				template.Message{Role: "assistant", Content: strings.TrimSpace(text.Draw(rt, "assistant"))})
 		}
 		segments, err := made[name].Render(messages)
 		if err != nil {
@@ -196,8 +200,10 @@ func TestAnAnswerWithoutAnEndIsRefused(t *testing.T) {
 
 // A model's own template can be converted for Ollama if it only adds texts between messages.
 func TestOwnTemplatesForOllama(t *testing.T) {
-	messages := []template.Message{{Role: "system", Content: "Be brief."}, {Role: "user", Content: "Hi"}, {Role: "assistant", Content: "Hello"}, {Role: "user", Content: "Bye {{ x }}"}}
-	for name, can := range map[string]bool{"gemma3": true, "llama3": true, "llama3_2": true, "phi3_5": true, "qwen2_5": true, "qwen3": true, "smollm2": true, "tinyllama": true, "gemma": true, "ministral3": true, "glm4moe": false} {
+	messages := []template.Message{{Role: "system", Content: "Be brief."}, {Role: "user", Content: "Hi"},
+		{Role: "assistant", Content: "Hello"}, {Role: "user", Content: "Bye {{ x }}"}}
+	for name, can := range map[string]bool{"gemma3": true, "llama3": true, "llama3_2": true, "phi3_5": true, "qwen2_5": true,
+		"qwen3": true, "smollm2": true, "tinyllama": true, "gemma": true, "ministral3": true, "glm4moe": false} {
 		tmpl, err := own(t, name)
 		if err != nil {
 			t.Fatal(err)

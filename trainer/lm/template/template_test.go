@@ -79,7 +79,8 @@ func TestRenderMatchesJinja(t *testing.T) {
 
 // The Ollama form, a text/template over .Messages, gives the same prompt.
 func TestTheOllamaTemplateGivesTheSamePrompt(t *testing.T) {
-	messages := []template.Message{{Role: "system", Content: "Be brief."}, {Role: "user", Content: "Hi"}, {Role: "assistant", Content: "Hello"}, {Role: "user", Content: "Bye {{ x }}"}}
+	messages := []template.Message{{Role: "system", Content: "Be brief."}, {Role: "user", Content: "Hi"},
+		{Role: "assistant", Content: "Hello"}, {Role: "user", Content: "Bye {{ x }}"}}
 	for _, name := range template.Names() {
 		tmpl := builtin(t, name)
 		parsed, err := gotemplate.New(name).Parse(tmpl.Ollama("<s>"))
@@ -103,7 +104,8 @@ func TestTheOllamaTemplateGivesTheSamePrompt(t *testing.T) {
 // Only the assistant's content and the end of its turn count in the loss. A model that learned
 // the beginning of the next turn would not stop.
 func TestLossIsOnTheAnswer(t *testing.T) {
-	messages := []template.Message{{Role: "user", Content: "question"}, {Role: "assistant", Content: "answer"}, {Role: "user", Content: "again"}, {Role: "assistant", Content: "more"}}
+	messages := []template.Message{{Role: "user", Content: "question"}, {Role: "assistant", Content: "answer"},
+		{Role: "user", Content: "again"}, {Role: "assistant", Content: "more"}}
 	ends := map[string]string{"alpaca": "</s>", "chatml": "<|im_end|>", "llama": "<|eot_id|>", "zephyr": "</s>"}
 	for _, name := range template.Names() {
 		tmpl := builtin(t, name)
@@ -134,7 +136,8 @@ func TestPromptIsAPrefixOfTheWhole(t *testing.T) {
 		text := rapid.StringMatching(`[a-z{}<|> \n]{0,20}`)
 		messages := []template.Message{}
 		for range rapid.IntRange(1, 4).Draw(rt, "turns") {
-			messages = append(messages, template.Message{Role: "user", Content: text.Draw(rt, "user")}, template.Message{Role: "assistant", Content: strings.TrimSpace(text.Draw(rt, "assistant"))})
+			messages = append(messages, template.Message{Role: "user", Content: text.Draw(rt, "user")},
+				template.Message{Role: "assistant", Content: strings.TrimSpace(text.Draw(rt, "assistant"))})
 		}
 		tmpl, err := template.ByName(name, "</s>")
 		if err != nil {
@@ -183,7 +186,8 @@ func TestForModel(t *testing.T) {
 		{label: "no template", config: `{"eos_token":"</s>"}`, want: "chatml"},
 		{label: "a builtin", config: `{"eos_token":"</s>","chat_template":` + string(zephyr) + `}`, want: "zephyr"},
 		{label: "eos as an object", config: `{"eos_token":{"content":"</s>"},"chat_template":` + string(zephyr) + `}`, want: "zephyr"},
-		{label: "named templates", config: `{"eos_token":"</s>","chat_template":[{"name":"default","template":` + string(zephyr) + `}]}`, want: "zephyr"},
+		{label: "named templates",
+			config: `{"eos_token":"</s>","chat_template":[{"name":"default","template":` + string(zephyr) + `}]}`, want: "zephyr"},
 		{label: "a file", config: `{"eos_token":"</s>","chat_template":"other"}`, file: builtin(t, "llama").Jinja(), want: "llama"},
 		{label: "another", config: `{"chat_template":"{{ messages }}"}`, fails: "alpaca, chatml, llama, zephyr"},
 		{label: "builtin without eos", config: `{"chat_template":` + string(zephyr) + `}`, fails: "eos"},
@@ -234,7 +238,8 @@ func TestTokens(t *testing.T) {
 // SentencePiece tokenizers put a space before every text. Still, the segments give the same ids
 // as the whole text.
 func TestTokenizingInPiecesGivesTheSameTokens(t *testing.T) {
-	messages := []template.Message{{Role: "user", Content: "Hello there"}, {Role: "assistant", Content: "the mesh"}, {Role: "user", Content: "node"}, {Role: "assistant", Content: "  x"}}
+	messages := []template.Message{{Role: "user", Content: "Hello there"},
+		{Role: "assistant", Content: "the mesh"}, {Role: "user", Content: "node"}, {Role: "assistant", Content: "  x"}}
 	for _, kind := range []string{"llama2", "mistral"} {
 		tok, err := tokenizer.Load("../tokenizer/testdata/" + kind + ".tokenizer.json")
 		if err != nil {

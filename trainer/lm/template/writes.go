@@ -27,7 +27,8 @@ func (o *own) probe() Writes {
 		return err == nil && strings.Contains(text, name)
 	}
 	return Writes{
-		Tools: wrote(`[{"type":"function","function":{"name":"`+name+`","description":"x","parameters":{"type":"object","properties":{}}}}]`, user),
+		Tools: wrote(`[{"type":"function","function":{"name":"`+name+`","description":"x","parameters":{"type":"object","properties":{}}}}]`,
+			user),
 		ToolCalls: wrote("", user,
 			Message{Role: RoleAssistant, ToolCalls: `[{"id":"call00000","type":"function","function":{"name":"` + name + `","arguments":{}}}]`},
 			Message{Role: RoleTool, Content: "x", Name: name, ToolCallID: "call00000"}, Message{Role: RoleAssistant, Content: probeAnswer}),

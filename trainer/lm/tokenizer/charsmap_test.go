@@ -85,7 +85,8 @@ func normalizing(blob []byte, match string) (func(string) string, error) {
 // rule with the shortest key, like in Hugging Face's library.
 func TestRulesOfACharsmap(t *testing.T) {
 	rules := charsmap(map[string]string{
-		"a": "1", "ab": "2", "abc": "", "b": "a", "Ａ": "A", "Ａ\u0308": "Ä", "A\u0308": "Ä", "\r": " ", "\n": " ", "ﷺ": "a long text", "x\u0301": "ẋ",
+		"a": "1", "ab": "2", "abc": "", "b": "a", "Ａ": "A", "Ａ\u0308": "Ä",
+		"A\u0308": "Ä", "\r": " ", "\n": " ", "ﷺ": "a long text", "x\u0301": "ẋ",
 	})
 	for _, c := range []struct{ text, longest, clusters string }{
 		{"", "", ""},
@@ -141,11 +142,12 @@ func TestABadCharsmapIsRefused(t *testing.T) {
 		"should have 3072 bytes, but there are only 100": good[:104],
 		"should have 2 bytes":                            append([]byte{2, 0, 0, 0}, good[4:]...),
 		"a text at 77 of 2 bytes":                        outside,
-		"a rule at 1024 of 16 units":                     blob([]uint32{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1024<<10 ^ 15<<10 | 1<<8 | 15}, nil),
-		"has more than 256 bytes":                        charsmap(map[string]string{"ab": "@"}), // a cycle: b leads to a again
-		"not valid UTF-8 of up to 256":                   charsmap(map[string]string{"a": strings.Repeat("x", 257)}),
-		"at 0 is not valid UTF-8":                        charsmap(map[string]string{"a": "\xff"}),
-		"has 2097153 bytes, want 4 to":                   make([]byte, 2<<20+1),
+		"a rule at 1024 of 16 units": blob([]uint32{0, 0, 0,
+			0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1024<<10 ^ 15<<10 | 1<<8 | 15}, nil),
+		"has more than 256 bytes":      charsmap(map[string]string{"ab": "@"}), // a cycle: b leads to a again
+		"not valid UTF-8 of up to 256": charsmap(map[string]string{"a": strings.Repeat("x", 257)}),
+		"at 0 is not valid UTF-8":      charsmap(map[string]string{"a": "\xff"}),
+		"has 2097153 bytes, want 4 to": make([]byte, 2<<20+1),
 	} {
 		if _, err := normalizing(data, ""); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)

@@ -38,7 +38,8 @@ func TestTheNextTextBeginsWithoutASpace(t *testing.T) {
 	for _, kind := range []string{"bpe", "bpe-nfkc", "unigram-nfkc", "bpe-nfkc-cf"} {
 		m, _, tok := converted(t, kind)
 		crossed := false
-		for _, c := range [][2]string{{"the answer is th", "e mesh"}, {"a job on a no", "de"}, {"the n", "ode"}, {"the mesh ", "and"}, {"the mesh", " and"}} {
+		for _, c := range [][2]string{{"the answer is th", "e mesh"}, {"a job on a no", "de"},
+			{"the n", "ode"}, {"the mesh ", "and"}, {"the mesh", " and"}} {
 			ids := tok.AppendNext(nil, c[0], c[1])
 			first, _ := tok.Token(ids[0])
 			if c[1][0] != ' ' && c[0][len(c[0])-1] != ' ' && (first == "▁" || first[0] != c[1][0]) {

@@ -48,7 +48,8 @@ func TestFastPathsGiveTheSameIDs(t *testing.T) {
 		first["Regex"] = "(?:" + first["Regex"].(string) + ")"
 	}
 	nested := func(file map[string]any) {
-		file["pre_tokenizer"] = map[string]any{"type": "Sequence", "pretokenizers": []any{map[string]any{"type": "Sequence", "pretokenizers": []any{file["pre_tokenizer"]}}}}
+		file["pre_tokenizer"] = map[string]any{"type": "Sequence",
+			"pretokenizers": []any{map[string]any{"type": "Sequence", "pretokenizers": []any{file["pre_tokenizer"]}}}}
 	}
 	never := func(file map[string]any) { // adds merges across every mark, with tokens that never occur
 		model := file["model"].(map[string]any)
@@ -63,11 +64,13 @@ func TestFastPathsGiveTheSameIDs(t *testing.T) {
 		}
 	}
 	alphabet := []rune("'sStTrReEvVlLmMdD  \n\r\t\u00a0\u3000\u0085aéΣſK漢١Ⅷ½09_-!.,😀\u0301\u200d▁")
-	for kind, change := range map[string]func(map[string]any){"llama3": inGroup, "qwen2": inGroup, "gpt2": nested, "smollm": nested, "llama2": never} {
+	for kind, change := range map[string]func(map[string]any){"llama3": inGroup,
+		"qwen2": inGroup, "gpt2": nested, "smollm": nested, "llama2": never} {
 		t.Run(kind, func(t *testing.T) {
 			quick, plain := load(t, kind), slow(t, kind, change)
 			rapid.Check(t, func(rt *rapid.T) {
-				s := rapid.OneOf(rapid.StringOf(rapid.SampledFrom(alphabet)), rapid.String(), rapid.StringMatching(`([a-zA-Z']{1,6}[ ,.\n]{0,3}){0,20}`)).Draw(rt, "s")
+				s := rapid.OneOf(rapid.StringOf(rapid.SampledFrom(alphabet)), rapid.String(),
+					rapid.StringMatching(`([a-zA-Z']{1,6}[ ,.\n]{0,3}){0,20}`)).Draw(rt, "s")
 				if got, want := quick.Encode(s, true), plain.Encode(s, true); !slices.Equal(got, want) {
 					rt.Fatalf("%q:\n got %q\nwant %q", s, spell(quick, got), spell(plain, want))
 				}

@@ -52,7 +52,8 @@ func FuzzByteLevelRoundTrip(f *testing.F) {
 	for _, kind := range []string{"gpt2", "llama3", "smollm"} {
 		toks = append(toks, load(f, kind))
 	}
-	for _, s := range []string{"", "Hello, world!", " \n\n a\tb ", "<|im_start|>user\n<|im_end|>", "日本語 🎉", "\xff\x00\xed\xa0\x80", "'s't're"} {
+	for _, s := range []string{"", "Hello, world!", " \n\n a\tb ",
+		"<|im_start|>user\n<|im_end|>", "日本語 🎉", "\xff\x00\xed\xa0\x80", "'s't're"} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {

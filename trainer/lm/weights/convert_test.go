@@ -65,7 +65,8 @@ func TestRoundingToNearestEven(t *testing.T) {
 			}
 		}
 	}
-	for f, want := range map[float32]uint16{65504: 0x7bff, 65519.996: 0x7bff, 65520: 0x7c00, 1e30: 0x7c00, float32(math.Inf(-1)): 0xfc00, 1e-30: 0} {
+	for f, want := range map[float32]uint16{65504: 0x7bff, 65519.996: 0x7bff,
+		65520: 0x7c00, 1e30: 0x7c00, float32(math.Inf(-1)): 0xfc00, 1e-30: 0} {
 		if got := weights.F32ToF16(f); got != want {
 			t.Errorf("f16(%v) = %04x, want %04x", f, got, want)
 		}
@@ -103,7 +104,8 @@ func TestSlicesAreConvertedLikeSingleValues(t *testing.T) {
 			values[i] = float32(rng.NormFloat64()) * float32(math.Pow(2, float64(rng.IntN(44)-26)))
 		}
 	}
-	copy(values, []float32{65504, 65519.996, 65520, -65520, float32(math.Inf(1)), float32(math.Inf(-1)), 0, float32(math.Copysign(0, -1)), math.Float32frombits(0x7f800001), math.Float32frombits(0xffc12345), 1e-45, -1e-45})
+	copy(values, []float32{65504, 65519.996, 65520, -65520, float32(math.Inf(1)), float32(math.Inf(-1)), 0,
+		float32(math.Copysign(0, -1)), math.Float32frombits(0x7f800001), math.Float32frombits(0xffc12345), 1e-45, -1e-45})
 	for dtype, one := range map[string]struct {
 		widen  func(uint16) float32
 		narrow func(float32) uint16

@@ -59,7 +59,8 @@ func parse(image []byte) ([]entry, map[string]string, error) {
 		begin, end := t.Offsets[0], t.Offsets[1]
 		switch {
 		case begin < 0 || end < begin || end > int64(len(data)):
-			return nil, nil, fmt.Errorf("tensor %q: data offsets [%d, %d] lie outside the %d bytes of data: truncated", t.name, begin, end, len(data))
+			return nil, nil, fmt.Errorf("tensor %q: data offsets [%d, %d] lie outside the %d bytes of data: truncated",
+				t.name, begin, end, len(data))
 		case begin < at:
 			return nil, nil, fmt.Errorf("tensor %q: data at %d overlaps the previous tensor, which ends at %d", t.name, begin, at)
 		case begin > at:

@@ -14,7 +14,8 @@ func TestReleasedTensorsCanBeReadAgain(t *testing.T) {
 	var tensors []weightstest.Tensor
 	for i, name := range []string{"a", "b", "c"} {
 		data := bytes.Repeat([]byte{byte(i + 1), 7}, 5000)
-		tensors = append(tensors, weightstest.Tensor{TensorInfo: weights.TensorInfo{Name: name, DType: weights.BF16, Shape: []int{5000}}, Data: data})
+		tensors = append(tensors,
+			weightstest.Tensor{TensorInfo: weights.TensorInfo{Name: name, DType: weights.BF16, Shape: []int{5000}}, Data: data})
 	}
 	path := filepath.Join(t.TempDir(), weights.SingleName)
 	if err := weightstest.WriteFile(path, tensors, nil); err != nil {

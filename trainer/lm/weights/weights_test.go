@@ -66,7 +66,8 @@ func TestReadsTheReferencesFile(t *testing.T) {
 	if got, shape, err := f.Float32("empty"); err != nil || !slices.Equal(shape, []int{0, 4}) || len(got) != 0 {
 		t.Errorf("empty: %v %v %v", got, shape, err)
 	}
-	if dtype, shape, data, err := f.Tensor("i64"); err != nil || dtype != "I64" || !slices.Equal(shape, []int{1}) || binary.LittleEndian.Uint64(data) != 1<<40 {
+	if dtype, shape, data, err := f.Tensor("i64"); err != nil || dtype != "I64" ||
+		!slices.Equal(shape, []int{1}) || binary.LittleEndian.Uint64(data) != 1<<40 {
 		t.Errorf("i64: %s %v %v %v", dtype, shape, data, err)
 	}
 	if _, _, err := f.Float32("i64"); err == nil {
@@ -84,7 +85,8 @@ func TestRoundTrip(t *testing.T) {
 		var want []weightstest.Tensor
 		for i := range rapid.IntRange(0, 6).Draw(rt, "tensors") {
 			shape := rapid.SliceOfN(rapid.IntRange(0, 4), 0, 3).Draw(rt, "shape")
-			info := weights.TensorInfo{Name: fmt.Sprintf("%d.%s", i, rapid.String().Draw(rt, "name")), DType: rapid.SampledFrom([]string{"F32", "F16", "BF16", "I64", "U8"}).Draw(rt, "dtype"), Shape: shape}
+			info := weights.TensorInfo{Name: fmt.Sprintf("%d.%s", i, rapid.String().Draw(rt, "name")),
+				DType: rapid.SampledFrom([]string{"F32", "F16", "BF16", "I64", "U8"}).Draw(rt, "dtype"), Shape: shape}
 			info.Name = strings.ToValidUTF8(info.Name, "?")
 			n, err := info.Bytes()
 			if err != nil {
@@ -155,8 +157,9 @@ func TestBadFilesAreRefused(t *testing.T) {
 		}
 	}
 	for want, raw := range map[string][]byte{
-		"cannot be a safetensors file; fetch or copy it again":                             {1, 2, 3},
-		"this is a Git LFS pointer, not the file itself: fetch the file with git lfs pull": []byte("version https://git-lfs.github.com/spec/v1\noid sha256:4d7a\nsize 12345\n"),
+		"cannot be a safetensors file; fetch or copy it again": {1, 2, 3},
+		"this is a Git LFS pointer, not the file itself: fetch the file with git lfs pull": []byte(
+			"version https://git-lfs.github.com/spec/v1\noid sha256:4d7a\nsize 12345\n"),
 		"larger than": binary.LittleEndian.AppendUint64(nil, math.MaxUint64),
 		"does not fit in a file of 8: truncated; the file is damaged or incomplete": binary.LittleEndian.AppendUint64(nil, 100),
 	} {
@@ -223,7 +226,8 @@ func TestShards(t *testing.T) {
 
 // A writer that does not get exactly the described data leaves no file.
 func TestWriterIsAllOrNothing(t *testing.T) {
-	infos := []weights.TensorInfo{{Name: "a", DType: "F16", Shape: []int{2}}, {Name: "none", DType: "F32", Shape: []int{0}}, {Name: "b", DType: "F32", Shape: []int{1}}}
+	infos := []weights.TensorInfo{{Name: "a", DType: "F16", Shape: []int{2}},
+		{Name: "none", DType: "F32", Shape: []int{0}}, {Name: "b", DType: "F32", Shape: []int{1}}}
 	for label, feed := range map[string]func(*weights.Writer) error{
 		"too little":   func(w *weights.Writer) error { return w.WriteFloat32("a", []float32{1, 2}) },
 		"wrong order":  func(w *weights.Writer) error { return w.WriteFloat32("b", []float32{1}) },

@@ -54,7 +54,8 @@ func Run(ctx context.Context, in contract.Input, emit *contract.Emitter) (contra
 
 // announce logs the format, the task and its columns, and the warnings.
 func announce(p profile.Profile, emit *contract.Emitter) {
-	emit.Info(fmt.Sprintf("%s: %s, %d rows, %d columns", p.File, p.Format, p.Rows, len(p.Columns)), map[string]any{"sha256": p.SHA256, "bytes": p.Bytes})
+	emit.Info(fmt.Sprintf("%s: %s, %d rows, %d columns", p.File, p.Format, p.Rows, len(p.Columns)),
+		map[string]any{"sha256": p.SHA256, "bytes": p.Bytes})
 	emit.Info(fmt.Sprintf("task %s: %s", p.Task, p.TaskWhy), map[string]any{"task": p.Task})
 	for _, r := range p.Roles.All() {
 		emit.Info(r.Describe(), map[string]any{"column": r.Column, "confidence": r.Confidence})

@@ -33,7 +33,8 @@ func TestTheColumnsOfTheSupportTicketsAreFound(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := profileOf(t, r)
-	if p.Roles.Input.Column != "body" || p.Roles.Target.Column != "category" || p.Roles.Input.Confidence < 0.8 || p.Roles.Target.Confidence < 0.8 {
+	if p.Roles.Input.Column != "body" || p.Roles.Target.Column != "category" ||
+		p.Roles.Input.Confidence < 0.8 || p.Roles.Target.Confidence < 0.8 {
 		t.Errorf("roles %+v", p.Roles)
 	}
 	if p.Rows < 1500 || p.Format.Kind != "csv" || p.Bytes != int64(len(examples.SupportTickets)) || len(p.SHA256) != 64 {
@@ -77,15 +78,21 @@ func TestColumnsAreFoundByNameAndContent(t *testing.T) {
 		{"composed names", rowsOf("ticket_id,TicketBody,ticket_class", "%d,"+long1+",a", "%d,"+long2+",b"), `{}`, "TicketBody", "ticket_class"},
 		{"no telling names", rowsOf("a,b", long1+",x", long2+",y"), `{}`, "a", "b"},
 		{"numbers as labels", rowsOf("review,sentiment", long1+",0", long2+",1"), `{}`, "review", "sentiment"},
-		{"a low-cardinality column beside the label", rowsOf("channel,message,category", "web,"+long1+",a", "mail,"+long2+",b"), `{}`, "message", "category"},
-		{"two texts, one much longer", rowsOf("text,description,label", "short %d,"+long1+" "+long2+",a", "brief %d,"+long2+" "+long1+",b"), `{}`, "description", "label"},
+		{"a low-cardinality column beside the label",
+			rowsOf("channel,message,category", "web,"+long1+",a", "mail,"+long2+",b"), `{}`, "message", "category"},
+		{"two texts, one much longer",
+			rowsOf("text,description,label", "short %d,"+long1+" "+long2+",a", "brief %d,"+long2+" "+long1+",b"), `{}`, "description", "label"},
 		{"named in the config", rowsOf("a,b,c", long1+",x,p", long2+",y,q"), `{"text_column":"A","label_column":"c"}`, "a", "c"},
-		{"questions", rowsOf("context,question,answer", "Lamps are round.,What is lamp %d like?,It is round and it is blue", "Hubs are flat.,What is hub %d like?,It is flat and it is gray"), `{"task":"qa"}`, "question", "answer"},
-		{"summaries", rowsOf("article,summary", long1+long2+",The lamp is broken.", long2+long1+",Money back."), `{"task":"summarization"}`, "article", "summary"},
-		{"alpaca", rowsOf("instruction,input,output", "Say what %d is.,the lamp,"+long1, "Name it %d.,,"+long2), `{"task":"chat"}`, "instruction", "output"},
+		{"questions", rowsOf("context,question,answer", "Lamps are round.,What is lamp %d like?,It is round and it is blue",
+			"Hubs are flat.,What is hub %d like?,It is flat and it is gray"), `{"task":"qa"}`, "question", "answer"},
+		{"summaries", rowsOf("article,summary", long1+long2+",The lamp is broken.", long2+long1+",Money back."),
+			`{"task":"summarization"}`, "article", "summary"},
+		{"alpaca", rowsOf("instruction,input,output", "Say what %d is.,the lamp,"+long1, "Name it %d.,,"+long2),
+			`{"task":"chat"}`, "instruction", "output"},
 		{"prompts", rowsOf("prompt,completion", long1+",and so on", long2+",and then"), `{"task":"completion"}`, "prompt", "completion"},
 		{"a named text alone", rowsOf("id,body", "%d,"+long1, "%d,"+long2), `{"task":"completion","text_column":"body"}`, "", "body"},
-		{"a named prompt", rowsOf("id,body,completion", "%d,"+long1+",and so on", "%d,"+long2+",and then"), `{"task":"completion","text_column":"body"}`, "body", "completion"},
+		{"a named prompt", rowsOf("id,body,completion", "%d,"+long1+",and so on", "%d,"+long2+",and then"),
+			`{"task":"completion","text_column":"body"}`, "body", "completion"},
 		{"text alone", rowsOf("text", long1, long2), `{"task":"completion"}`, "", "text"},
 		{"extraction", rowsOf("text,json", long1+`,"{""a"":%d}"`, long2+`,"{""a"":%d}"`), `{"task":"extraction"}`, "text", "json"},
 	} {
@@ -107,7 +114,8 @@ func TestColumnsAreFoundByNameAndContent(t *testing.T) {
 
 func TestConversationsAreFound(t *testing.T) {
 	line := `{"id":1,"messages":[{"role":"user","content":"hi"},{"role":"assistant","content":"hello"}]}` + "\n"
-	r, _, err := stagetest.Run(context.Background(), t, dataset.Run, stagetest.Input(t, "dataset", "x.jsonl", []byte(strings.Repeat(line, 3)), `{"task":"chat"}`))
+	r, _, err := stagetest.Run(context.Background(), t, dataset.Run,
+		stagetest.Input(t, "dataset", "x.jsonl", []byte(strings.Repeat(line, 3)), `{"task":"chat"}`))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -144,7 +152,8 @@ func TestAnUnusableFileIsRefused(t *testing.T) {
 	}{
 		{"missing column", two, `{"label_column":"kind"}`, contract.ClassBadInput, "MISSING_COLUMN", 0, "kind", "text, label"},
 		{"two labels", rowsOf("text,a,b", long1+",x,p", long2+",y,q"), `{}`, contract.ClassBadInput, "AMBIGUOUS_COLUMN", 1, "", "text, a, b"},
-		{"two texts", rowsOf("text,content,label", long1+","+long2+",x", long2+","+long1+",y"), `{}`, contract.ClassBadInput, "AMBIGUOUS_COLUMN", 1, "", "text, content, label"},
+		{"two texts", rowsOf("text,content,label", long1+","+long2+",x", long2+","+long1+",y"),
+			`{}`, contract.ClassBadInput, "AMBIGUOUS_COLUMN", 1, "", "text, content, label"},
 		{"only numbers", "sepal,petal\n5.1,1.4\n4.9,1.3\n", `{}`, contract.ClassBadInput, "NO_TEXT", 1, "", "only numbers"},
 		{"no label", rowsOf("text", long1, long2), `{"task":"classification"}`, contract.ClassBadInput, "COLUMN_NOT_FOUND", 1, "", "target"},
 		{"one column twice", two, `{"label_column":"text","text_column":"text"}`, contract.ClassConfig, "SAME_COLUMN", 0, "text", "same column"},
@@ -159,7 +168,8 @@ func TestAnUnusableFileIsRefused(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			_, _, err := stagetest.Run(context.Background(), t, dataset.Run, stagetest.Input(t, "dataset", "x.csv", []byte(c.data), c.config))
 			f := contract.AsError(err)
-			if err == nil || f.Class != c.class || f.Code != c.code || f.Row != c.row || f.Column != c.column || !strings.Contains(f.Message, c.message) {
+			if err == nil || f.Class != c.class || f.Code != c.code || f.Row != c.row ||
+				f.Column != c.column || !strings.Contains(f.Message, c.message) {
 				t.Errorf("got %+v", f)
 			}
 			if f.Class.Retryable() {
@@ -171,7 +181,8 @@ func TestAnUnusableFileIsRefused(t *testing.T) {
 
 // The preview reads the format from the stage's output.
 func TestTheOutputSaysHowATextIsDivided(t *testing.T) {
-	for data, want := range map[string]string{"One\ntwo.\n\nThree is\nmore.\n": "text with one text per paragraph", "One two.\nThree is more.\n": "text with one text per line"} {
+	for data, want := range map[string]string{"One\ntwo.\n\nThree is\nmore.\n": "text with one text per paragraph",
+		"One two.\nThree is more.\n": "text with one text per line"} {
 		r, _, err := stagetest.Run(context.Background(), t, dataset.Run, stagetest.Input(t, "dataset", "x.txt", []byte(data), `{}`))
 		if err != nil {
 			t.Fatal(err)
@@ -187,7 +198,8 @@ func TestTheOutputSaysHowATextIsDivided(t *testing.T) {
 // No column is called 0, let alone two of them.
 func TestEqualNumbersInTheFirstRowAreData(t *testing.T) {
 	data := "0,0,what a fine day\n4,1,the bus is late again\n0,2,rain since Monday\n4,3,lunch was good\n"
-	r, _, err := stagetest.Run(context.Background(), t, dataset.Run, stagetest.Input(t, "dataset", "x.csv", []byte(data), `{"task":"classification","text_column":"column_3","label_column":"column_1"}`))
+	r, _, err := stagetest.Run(context.Background(), t, dataset.Run,
+		stagetest.Input(t, "dataset", "x.csv", []byte(data), `{"task":"classification","text_column":"column_3","label_column":"column_1"}`))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -215,7 +227,8 @@ func TestATableInOneJSONObjectIsRefusedWithACommand(t *testing.T) {
 		}
 	}
 	chat := `{"messages":[{"role":"user","content":"Q"},{"role":"assistant","content":"A"}],"tools":[{"name":"a"},{"name":"b"}]}`
-	if _, _, err := stagetest.Run(context.Background(), t, dataset.Run, stagetest.Input(t, "dataset", "x.json", []byte(chat), `{}`)); err != nil {
+	if _, _, err := stagetest.Run(context.Background(), t, dataset.Run,
+		stagetest.Input(t, "dataset", "x.json", []byte(chat), `{}`)); err != nil {
 		t.Errorf("one conversation with two tools: %v", err)
 	}
 }

@@ -48,8 +48,10 @@ func TestAModelThatAlwaysGivesOneLabelIsNotBetter(t *testing.T) {
 		outcome contract.Outcome
 		text    string
 	}{
-		`{"instruction":"?","training":{"max_steps":2,"learning_rate":0.1}}`:               {contract.OutcomeCollapsed, " for all 45 test samples. Likely cause: too few training steps (2). Train longer: raise or remove training.max_steps."},
-		`{"instruction":"?","training":{"epochs":2,"learning_rate":0.1}}`:                  {contract.OutcomeNotBetter, `for all 45 test samples, other words are more likely than all labels together. Likely cause: the learning rate of 0.1 is too high. For a model of this size, set training.learning_rate to 0.002 or leave it out.`},
+		`{"instruction":"?","training":{"max_steps":2,"learning_rate":0.1}}`: {contract.OutcomeCollapsed,
+			" for all 45 test samples. Likely cause: too few training steps (2). Train longer: raise or remove training.max_steps."},
+		`{"instruction":"?","training":{"epochs":2,"learning_rate":0.1}}`: {contract.OutcomeNotBetter,
+			`for all 45 test samples, other words are more likely than all labels together. Likely cause: the learning rate of 0.1 is too high. For a model of this size, set training.learning_rate to 0.002 or leave it out.`},
 		`{"instruction":"?","training":{"method":"full","epochs":2,"learning_rate":0.01}}`: {contract.OutcomeBetter, `Always answering "earn" would give 66.7 %.`},
 	} {
 		r, log := trained(t, news(), config)
@@ -69,7 +71,8 @@ func TestTwoSamplesAreNoProof(t *testing.T) {
 		fmt.Fprintf(&rows, "where is lamp %d?,lamp %d is on shelf %d\n", i, i, i%5)
 	}
 	r, _ := trained(t, rows.String(), `{"task":"chat","training":{"epochs":2}}`)
-	if want := "Too few samples to tell whether the tuned model is better: only 2 test samples. About 30 would do, which takes about 240 rows of data."; r.Verdict.Text != want || r.Verdict.Outcome != contract.OutcomeTooFew {
+	if want := "Too few samples to tell whether the tuned model is better: only 2 test samples. About 30 would do, which takes about 240 rows of data."; r.Verdict.Text != want ||
+		r.Verdict.Outcome != contract.OutcomeTooFew {
 		t.Errorf("got  %+v\nwant %s", r.Verdict, want)
 	}
 }
@@ -81,9 +84,12 @@ func TestTheBaselineIsTheBestAnswerWithoutAModel(t *testing.T) {
 		header, row, config, metric, want string
 		low, high                         float64
 	}{
-		"the same answer": {"text,summary", "long report number %d about the harbour,the ship number %[1]d has arrived", config, "rouge_l", "always giving the same answer", 0.8, 0.9},
-		"a copy":          {"text,summary", "ship %d came %[1]d,ship %[1]d came %[1]d", config, "rouge_l", "copying the beginning of the input", 0.9, 1},
-		"frequencies":     {"text", "the ship number %d has arrived", `{"task":"completion"}`, "loss", "guessing every token by its frequency", 1, 4},
+		"the same answer": {"text,summary", "long report number %d about the harbour,the ship number %[1]d has arrived",
+			config, "rouge_l", "always giving the same answer", 0.8, 0.9},
+		"a copy": {"text,summary", "ship %d came %[1]d,ship %[1]d came %[1]d",
+			config, "rouge_l", "copying the beginning of the input", 0.9, 1},
+		"frequencies": {"text", "the ship number %d has arrived",
+			`{"task":"completion"}`, "loss", "guessing every token by its frequency", 1, 4},
 	} {
 		t.Run(name, func(t *testing.T) {
 			rows := c.header + "\n"
@@ -108,7 +114,8 @@ func TestTextsThatWereMultipliedAreNoticed(t *testing.T) {
 	things := []string{"lamp", "bell", "chain", "wheel", "pump", "saddle", "brake", "pedal"}
 	for i := range 40 {
 		for _, end := range []string{"", " now", " again", " please"} {
-			fmt.Fprintf(&b, "my %s and the %s of house %d have made a noise since the rain%s;%s\n", things[i%8], things[i/8], i, end, []string{"yes", "no"}[i*i%7%2])
+			fmt.Fprintf(&b, "my %s and the %s of house %d have made a noise since the rain%s;%s\n",
+				things[i%8], things[i/8], i, end, []string{"yes", "no"}[i*i%7%2])
 		}
 	}
 	r, _ := trained(t, b.String(), `{"training":{"max_steps":2}}`)

@@ -96,7 +96,8 @@ func TestIntervalsAreReproducibleAndInRange(t *testing.T) {
 				t.Fatalf("interval %v", ci)
 			}
 		}
-		if same := evaluation.Compare("x", len(base), 5, meanOf(base), meanOf(base), nil); same.Significant || same.DiffCI95 != (contract.Interval{}) {
+		if same := evaluation.Compare("x", len(base), 5, meanOf(base), meanOf(base), nil); same.Significant ||
+			same.DiffCI95 != (contract.Interval{}) {
 			t.Fatalf("comparing a model with itself gives %+v", same)
 		}
 	})

@@ -18,7 +18,8 @@ func TestOneAnswerForAllIsACollapse(t *testing.T) {
 		labels        bool
 		want          string
 	}{
-		"one label":              {append(repeat("acq", 14), repeat("earn", 6)...), repeat("acq", 20), true, `it predicts "acq" for all 20 test samples`},
+		"one label": {append(repeat("acq", 14), repeat("earn", 6)...),
+			repeat("acq", 20), true, `it predicts "acq" for all 20 test samples`},
 		"nearly always":          {varied, append(repeat("a", 19), "b"), true, `it predicts "a" for 19 of 20 test samples`},
 		"one text":               {varied, repeat("The", 20), false, "it gives the same answer to all 20 test samples"},
 		"nothing":                {varied, repeat("", 20), false, "it gives an empty answer to all 20 test samples"},
@@ -73,16 +74,24 @@ func TestTheLikelyCauseFollowsFromTheTraining(t *testing.T) {
 		collapsed bool
 		want      string
 	}{
-		"few steps":            {skewed, training.Summary{Steps: 2, Epochs: 1, LearningRate: 0.002, FirstLoss: 7, FinalLoss: 6}, true, "Likely cause: too few training steps (2). Train longer: set training.epochs to 15."},
-		"a high rate":          {skewed, training.Summary{Steps: 200, LearningRate: 0.3, FirstLoss: 7, FinalLoss: 1.3}, true, "Likely cause: the learning rate of 0.3 is too high. For a model of this size, set training.learning_rate to 0.002 or leave it out."},
-		"a rising loss":        {balanced, training.Summary{Steps: 200, LearningRate: 0.002, FirstEvalLoss: 7, FinalEvalLoss: 9}, false, "Likely cause: the learning rate of 0.002 is too high, because the validation loss rose from 7.000 to 9.000. Set training.learning_rate to 0.00067."},
-		"a low rate":           {balanced, training.Summary{Steps: 200, LearningRate: 1e-6, FirstLoss: 7, FinalLoss: 6.9}, false, "Likely cause: the learning rate of 1e-06 is too low. For a model of this size, set training.learning_rate to 0.002 or leave it out."},
-		"one label":            {skewed, training.Summary{Steps: 200, LearningRate: 0.002, FirstLoss: 7, FinalLoss: 1}, false, `Likely cause: imbalanced labels, because 75 % of the rows are "a". Add rows with other labels, or remove some of these.`},
-		"hardly another label": {[]int{0, 0, 0, 0, 0, 0, 0, 0, 0, 1}, training.Summary{Steps: 40, LearningRate: 0.002, FirstLoss: 7, FinalLoss: 1}, false, `Likely cause: imbalanced labels, because 90 % of the rows are "a". Add rows with other labels, or remove some of these.`},
-		"a collapse":           {balanced, training.Summary{Steps: 200, LearningRate: 0.002, FirstLoss: 7, FinalLoss: 1}, true, "Likely cause: the learning rate of 0.002 is too high for this data. Set training.learning_rate to 0.00067."},
-		"one epoch":            {balanced, training.Summary{Steps: 160, Epochs: 1, LearningRate: 0.002, FirstLoss: 7, FinalLoss: 1}, true, "Likely cause: too few epochs (1). Train longer: set training.epochs to 4."},
-		"no sign":              {balanced, training.Summary{Steps: 200, LearningRate: 0.002, FirstLoss: 7, FinalLoss: 1}, false, ""},
-		"no training":          {skewed, training.Summary{}, true, ""},
+		"few steps": {skewed, training.Summary{Steps: 2, Epochs: 1, LearningRate: 0.002, FirstLoss: 7, FinalLoss: 6},
+			true, "Likely cause: too few training steps (2). Train longer: set training.epochs to 15."},
+		"a high rate": {skewed, training.Summary{Steps: 200, LearningRate: 0.3, FirstLoss: 7, FinalLoss: 1.3}, true,
+			"Likely cause: the learning rate of 0.3 is too high. For a model of this size, set training.learning_rate to 0.002 or leave it out."},
+		"a rising loss": {balanced, training.Summary{Steps: 200, LearningRate: 0.002, FirstEvalLoss: 7, FinalEvalLoss: 9}, false,
+			"Likely cause: the learning rate of 0.002 is too high, because the validation loss rose from 7.000 to 9.000. Set training.learning_rate to 0.00067."},
+		"a low rate": {balanced, training.Summary{Steps: 200, LearningRate: 1e-6, FirstLoss: 7, FinalLoss: 6.9}, false,
+			"Likely cause: the learning rate of 1e-06 is too low. For a model of this size, set training.learning_rate to 0.002 or leave it out."},
+		"one label": {skewed, training.Summary{Steps: 200, LearningRate: 0.002, FirstLoss: 7, FinalLoss: 1}, false,
+			`Likely cause: imbalanced labels, because 75 % of the rows are "a". Add rows with other labels, or remove some of these.`},
+		"hardly another label": {[]int{0, 0, 0, 0, 0, 0, 0, 0, 0, 1}, training.Summary{Steps: 40, LearningRate: 0.002, FirstLoss: 7,
+			FinalLoss: 1}, false, `Likely cause: imbalanced labels, because 90 % of the rows are "a". Add rows with other labels, or remove some of these.`},
+		"a collapse": {balanced, training.Summary{Steps: 200, LearningRate: 0.002, FirstLoss: 7, FinalLoss: 1},
+			true, "Likely cause: the learning rate of 0.002 is too high for this data. Set training.learning_rate to 0.00067."},
+		"one epoch": {balanced, training.Summary{Steps: 160, Epochs: 1, LearningRate: 0.002, FirstLoss: 7, FinalLoss: 1},
+			true, "Likely cause: too few epochs (1). Train longer: set training.epochs to 4."},
+		"no sign":     {balanced, training.Summary{Steps: 200, LearningRate: 0.002, FirstLoss: 7, FinalLoss: 1}, false, ""},
+		"no training": {skewed, training.Summary{}, true, ""},
 	} {
 		m := &inputs{labels: [][]int32{{1}, {2}}, truth: c.truth, summary: sample.Summary{Labels: []string{"a", "b"}}}
 		got, settings := m.cause(c.training, c.collapsed)

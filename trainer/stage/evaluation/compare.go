@@ -15,8 +15,10 @@ func (m *inputs) comparisons(base, tuned measured, b baseline, fresh bool) []con
 	if m.labels != nil {
 		k := len(m.labels)
 		out = append(out,
-			compare("accuracy", all, seed, mean(hits(m.truth, base.predicted)), mean(hits(m.truth, tuned.predicted)), mean(hits(m.truth, b.predicted))),
-			compare("macro_f1", all, seed, macroF1Of(k, m.truth, base.predicted), macroF1Of(k, m.truth, tuned.predicted), macroF1Of(k, m.truth, b.predicted)))
+			compare("accuracy", all, seed, mean(hits(m.truth, base.predicted)),
+				mean(hits(m.truth, tuned.predicted)), mean(hits(m.truth, b.predicted))),
+			compare("macro_f1", all, seed, macroF1Of(k, m.truth, base.predicted),
+				macroF1Of(k, m.truth, tuned.predicted), macroF1Of(k, m.truth, b.predicted)))
 	}
 	if base.preferred != nil {
 		out = m.rewards(base.preferred, tuned.preferred, all)
@@ -41,7 +43,8 @@ func (m *inputs) comparisons(base, tuned measured, b baseline, fresh bool) []con
 	if b.nats != nil {
 		guessed = perToken(b.nats, tuned.perSample.tokens)
 	}
-	loss := compare("loss", all, seed, perToken(base.perSample.nats, base.perSample.tokens), perToken(tuned.perSample.nats, tuned.perSample.tokens), guessed)
+	loss := compare("loss", all, seed, perToken(base.perSample.nats, base.perSample.tokens),
+		perToken(tuned.perSample.nats, tuned.perSample.tokens), guessed)
 	loss.LowerBetter = true
 	return append(out, loss)
 }

@@ -55,8 +55,9 @@ func (m *inputs) extremes(base, tuned measured) []Extreme {
 	add := func(end string, rank, i int) {
 		sm := &m.samples[i]
 		e := Extreme{
-			Rank: rank, End: end, Row: sm.Row, Prompt: human.Clip(m.tok.Decode(sm.Tokens[:sm.PromptTokens], false), keptBytes), Target: human.Clip(m.want(sm), keptBytes),
-			Score: score[i], BaseScore: base.perSample.score[i], Metric: tuned.perSample.metric,
+			Rank: rank, End: end, Row: sm.Row, Prompt: human.Clip(m.tok.Decode(sm.Tokens[:sm.PromptTokens], false), keptBytes),
+			Target: human.Clip(m.want(sm), keptBytes),
+			Score:  score[i], BaseScore: base.perSample.score[i], Metric: tuned.perSample.metric,
 		}
 		if m.labels != nil {
 			e.Answer, e.BaseAnswer = m.summary.Labels[tuned.predicted[i]], m.summary.Labels[base.predicted[i]]

@@ -46,7 +46,8 @@ func readInputs(in contract.Input, c contract.Config, files tuned.Files, emit *c
 	}
 	if want := m.summary.TokenizerSHA256; want != "" && want != sum {
 		return nil, &contract.Error{Class: contract.ClassConfig, Code: "TOKENIZER_MISMATCH", Field: "model",
-			Message: fmt.Sprintf("the samples were made with the tokenizer %.12s…, but the base model has %.12s…", want, sum), Hint: "use the same base model for preprocessing and evaluation"}
+			Message: fmt.Sprintf("the samples were made with the tokenizer %.12s…, but the base model has %.12s…", want, sum),
+			Hint:    "use the same base model for preprocessing and evaluation"}
 	}
 	if err := m.readSamples(in, emit); err != nil {
 		return nil, err
@@ -103,7 +104,8 @@ func (m *inputs) readSamples(in contract.Input, emit *contract.Emitter) error {
 	if missing != nil {
 		return missing
 	}
-	return &contract.Error{Class: contract.ClassBadInput, Code: "NO_SAMPLES", Message: "there are no samples to evaluate with", Hint: "add data"}
+	return &contract.Error{Class: contract.ClassBadInput, Code: "NO_SAMPLES",
+		Message: "there are no samples to evaluate with", Hint: "add data"}
 }
 
 func (m *inputs) check() error {
@@ -154,10 +156,12 @@ func (m *inputs) encodeLabels(tmpl *template.Template) error {
 		s := &m.samples[i]
 		label, ok := index[s.Target]
 		if !ok {
-			return &contract.Error{Class: contract.ClassBadInput, Code: "UNKNOWN_LABEL", File: m.split, Row: s.Row, Message: fmt.Sprintf("unknown label %q: it is not in the output of preprocessing", s.Target)}
+			return &contract.Error{Class: contract.ClassBadInput, Code: "UNKNOWN_LABEL", File: m.split, Row: s.Row,
+				Message: fmt.Sprintf("unknown label %q: it is not in the output of preprocessing", s.Target)}
 		}
 		if !slices.Equal(completion(s), m.labels[label]) {
-			return &contract.Error{Class: contract.ClassInternal, Code: "LABEL_TOKENS", File: m.split, Row: s.Row, Message: fmt.Sprintf("label %q has the tokens %v in the sample, but the tokenizer and the template give %v", s.Target, completion(s), m.labels[label])}
+			return &contract.Error{Class: contract.ClassInternal, Code: "LABEL_TOKENS", File: m.split, Row: s.Row,
+				Message: fmt.Sprintf("label %q has the tokens %v in the sample, but the tokenizer and the template give %v", s.Target, completion(s), m.labels[label])}
 		}
 		m.truth = append(m.truth, label)
 	}

@@ -65,7 +65,8 @@ func (p *peftModels) load(ctx context.Context) (err error) {
 		return err
 	}
 	d := p.now.Describe()
-	p.spec.Emit.Info("evaluating with the engine peft", map[string]any{"device": d.Device, "threads": d.Threads, "weights": d.Arithmetic, "version": d.Version})
+	p.spec.Emit.Info("evaluating with the engine peft",
+		map[string]any{"device": d.Device, "threads": d.Threads, "weights": d.Arithmetic, "version": d.Version})
 	return nil
 }
 

@@ -119,7 +119,8 @@ func TestLargerClassificationsMatchScikitLearn(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !near(r.Accuracy, c.Accuracy) || !near(r.MacroF1, c.Macro) || !near(r.MicroF1, c.Micro) || !near(r.WeightedF1, c.Weighted) || !reflect.DeepEqual(r.Confusion, c.Confusion) {
+		if !near(r.Accuracy, c.Accuracy) || !near(r.MacroF1, c.Macro) || !near(r.MicroF1, c.Micro) ||
+			!near(r.WeightedF1, c.Weighted) || !reflect.DeepEqual(r.Confusion, c.Confusion) {
 			t.Errorf("%d classes: %+v, want %+v", c.Labels, r, c)
 		}
 	}

@@ -164,7 +164,8 @@ func (m *inputs) conclude(base, tuned measured, t training.Summary, answered, sh
 	r.TestSamples, r.Split, r.Baseline, r.Comparisons = len(m.samples), m.split, b.text, m.comparisons(base, tuned, b, false)
 	r.Verdict = m.verdict(r.Comparisons, base, tuned, b, t)
 	if n := m.knows(); n > 0 {
-		r.Notes = append(r.Notes, fmt.Sprintf("%s nearly the same as a training sample. A model can remember them, so the verdict must also hold for the others.", human.Many(int64(n), "test sample is", "test samples are")))
+		r.Notes = append(r.Notes,
+			fmt.Sprintf("%s nearly the same as a training sample. A model can remember them, so the verdict must also hold for the others.", human.Many(int64(n), "test sample is", "test samples are")))
 	}
 	r.Extremes = m.extremes(base, tuned)
 	for _, i := range shown {

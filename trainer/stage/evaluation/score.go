@@ -104,7 +104,8 @@ func (m *inputs) scoreLoss(ctx context.Context, mod Model, done func(int)) (meas
 }
 
 // losses computes the loss of a sequence of each sample and its number of tokens with loss.
-func (m *inputs) losses(ctx context.Context, mod Model, nats []float64, tokens []int64, of func(*sample.Sample) ([]int32, [][2]int), done func(int)) error {
+func (m *inputs) losses(ctx context.Context, mod Model, nats []float64,
+	tokens []int64, of func(*sample.Sample) ([]int32, [][2]int), done func(int)) error {
 	for i := 0; i < len(m.samples); {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -144,7 +145,8 @@ func (p *perSample) loss() (Scores, error) {
 	}
 	loss := nats / float64(max(1, tokens)) // a test set can have only bad answers
 	if math.IsNaN(loss) || math.IsInf(loss, 0) {
-		return Scores{}, &contract.Error{Class: contract.ClassBadInput, Code: "LOSS_NOT_FINITE", Message: fmt.Sprintf("the model's loss is %v", loss), Hint: "the training has diverged; lower training.learning_rate"}
+		return Scores{}, &contract.Error{Class: contract.ClassBadInput, Code: "LOSS_NOT_FINITE",
+			Message: fmt.Sprintf("the model's loss is %v", loss), Hint: "the training has diverged; lower training.learning_rate"}
 	}
 	return Scores{Loss: loss, Perplexity: perplexity(loss), Tokens: tokens}, nil
 }

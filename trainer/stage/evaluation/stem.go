@@ -47,7 +47,8 @@ var step2 = []suffix{
 	{"iviti", "ive", 0}, {"biliti", "ble", 0}, {"fulli", "ful", 0}, {"logi", "log", 0},
 }
 
-var step3 = []suffix{{"icate", "ic", 0}, {"ative", "", 0}, {"alize", "al", 0}, {"iciti", "ic", 0}, {"ical", "ic", 0}, {"ful", "", 0}, {"ness", "", 0}}
+var step3 = []suffix{{"icate", "ic", 0}, {"ative", "", 0}, {"alize", "al", 0},
+	{"iciti", "ic", 0}, {"ical", "ic", 0}, {"ful", "", 0}, {"ness", "", 0}}
 
 var step4 = []suffix{
 	{"al", "", 1}, {"ance", "", 1}, {"ence", "", 1}, {"er", "", 1}, {"ic", "", 1}, {"able", "", 1}, {"ible", "", 1}, {"ant", "", 1},

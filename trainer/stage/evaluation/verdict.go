@@ -43,7 +43,8 @@ func (m *inputs) verdict(list []contract.Comparison, base, tuned measured, b bas
 	}
 	main := 0
 	v := by(list[0], false)
-	if c := list[0]; m.labels != nil && v.Outcome != contract.OutcomeBetter && c.Baseline.Value >= skewed && c.Tuned >= max(c.Base, c.Baseline.Value) {
+	if c := list[0]; m.labels != nil && v.Outcome != contract.OutcomeBetter &&
+		c.Baseline.Value >= skewed && c.Tuned >= max(c.Base, c.Baseline.Value) {
 		// The accuracy can hardly show that the model knows the rare labels. Macro F1 can.
 		if f1 := by(list[1], false); f1.Outcome == contract.OutcomeBetter {
 			v, main = f1, 1
@@ -118,7 +119,8 @@ type judged struct {
 func (j judged) verdict() contract.Verdict {
 	c := j.comparison
 	if j.split != sample.TestFile {
-		return contract.Verdict{Outcome: contract.OutcomeTooFew, Text: "Too few samples to tell whether the tuned model is better: there are no test samples. " + j.advise(enough)}
+		return contract.Verdict{Outcome: contract.OutcomeTooFew,
+			Text: "Too few samples to tell whether the tuned model is better: there are no test samples. " + j.advise(enough)}
 	}
 	rivals := []rival{{"the base model", c.Base, c.Lead, j.generous}}
 	if c.Baseline != nil {
@@ -160,7 +162,8 @@ func (j judged) verdict() contract.Verdict {
 		}
 	}
 	if need > 0 {
-		return contract.Verdict{Outcome: contract.OutcomeTooFew, Text: "Too few samples to tell whether the tuned model is better than " + against(nearest) + " " + j.advise(need)}
+		return contract.Verdict{Outcome: contract.OutcomeTooFew,
+			Text: "Too few samples to tell whether the tuned model is better than " + against(nearest) + " " + j.advise(need)}
 	}
 	text := "The tuned model beats " + against(rivals[0])
 	if c.Baseline != nil {

@@ -12,7 +12,8 @@ import (
 
 // lead returns a difference with a symmetric interval.
 func leadOf(difference, half float64) contract.Lead {
-	return contract.Lead{Difference: difference, DiffCI95: contract.Interval{difference - half, difference + half}, Significant: max(difference, -difference) > half}
+	return contract.Lead{Difference: difference, DiffCI95: contract.Interval{difference - half, difference + half},
+		Significant: max(difference, -difference) > half}
 }
 
 // accuracies compares an accuracy of 80 % with others.
@@ -57,7 +58,8 @@ func TestAVerdictSaysNoMoreThanTheSamplesProve(t *testing.T) {
 		if c.split == "" {
 			c.split = sample.TestFile
 		}
-		got := judged{c.comparison, c.comparison.Samples, `always answering "a"`, c.generous, c.split, func(n int) string { return fmt.Sprintf("Get %d.", n) }}.verdict()
+		got := judged{c.comparison, c.comparison.Samples, `always answering "a"`, c.generous,
+			c.split, func(n int) string { return fmt.Sprintf("Get %d.", n) }}.verdict()
 		if got.Outcome != c.outcome || got.Text != c.text {
 			t.Errorf("%s: got  %s: %s\nwant %s: %s", name, got.Outcome, got.Text, c.outcome, c.text)
 		}
@@ -67,7 +69,8 @@ func TestAVerdictSaysNoMoreThanTheSamplesProve(t *testing.T) {
 // Of 400 samples, 20 have a rare label. The accuracy hardly differs from that of always answering
 // the other one, but the model finds most of the rare ones.
 func TestAModelThatFindsRareLabelsIsBetter(t *testing.T) {
-	m := &inputs{split: sample.TestFile, labels: [][]int32{{1}, {2}}, summary: sample.Summary{Labels: []string{"fine", "fraud"}}, samples: make([]sample.Sample, 400)}
+	m := &inputs{split: sample.TestFile, labels: [][]int32{{1}, {2}},
+		summary: sample.Summary{Labels: []string{"fine", "fraud"}}, samples: make([]sample.Sample, 400)}
 	m.config = contract.Config{}.WithDefaults()
 	measure := func(predict func(i int) int) measured {
 		out := measured{perSample: m.newPerSample("")}
@@ -96,7 +99,8 @@ func TestAModelThatFindsRareLabelsIsBetter(t *testing.T) {
 // A model cannot beat the same answer for all if it is always right. Longer training is no help.
 func TestDataWithOneAnswerIsNamedAsTheCause(t *testing.T) {
 	m := &inputs{split: sample.TestFile}
-	list := []contract.Comparison{{Metric: "rouge_l", Samples: 40, Tuned: 1, Base: 0.2, Lead: leadOf(0.8, 0.1), Baseline: &contract.BaselineComparison{Value: 1, Lead: leadOf(0, 0)}}}
+	list := []contract.Comparison{{Metric: "rouge_l", Samples: 40, Tuned: 1, Base: 0.2,
+		Lead: leadOf(0.8, 0.1), Baseline: &contract.BaselineComparison{Value: 1, Lead: leadOf(0, 0)}}}
 	v := m.verdict(list, measured{}, measured{}, baseline{text: "always giving the same answer"}, training.Summary{Steps: 26})
 	if want := "The tuned model is no better than always giving the same answer: ROUGE-L 100.0 % against 100.0 % on 40 test samples. Nearly all expected answers are the same, so there is nothing else to learn. Add rows with other answers."; v.Text != want {
 		t.Errorf("got  %s\nwant %s", v.Text, want)
@@ -117,7 +121,8 @@ func TestTheAdviceSaysHowToGetMoreSamples(t *testing.T) {
 		{contract.EvaluationConfig{MaxAnswers: 64}, 0, nil, "About 100 would do, which takes about 670 rows of data."},
 		{contract.EvaluationConfig{MaxAnswers: 64}, 400, nil, "About 100 would do: set evaluation.max_answers to 100."},
 		{contract.EvaluationConfig{MaxAnswers: 64, MaxSamples: 50}, 400, nil, "About 100 would do: set evaluation.max_samples and evaluation.max_answers to 100."},
-		{contract.EvaluationConfig{MaxAnswers: 64, MaxSamples: 50}, 400, [][]int32{{1}}, "About 100 would do: set evaluation.max_samples to 100."},
+		{contract.EvaluationConfig{MaxAnswers: 64, MaxSamples: 50}, 400,
+			[][]int32{{1}}, "About 100 would do: set evaluation.max_samples to 100."},
 	} {
 		m := &inputs{samples: prompt, labels: c.labels, summary: sample.Summary{Rows: 400, Test: c.test}}
 		m.config = contract.Config{Evaluation: c.config}.WithDefaults()
@@ -131,7 +136,8 @@ func TestTheAdviceSaysHowToGetMoreSamples(t *testing.T) {
 // form.
 func TestWhatTheModelRemembersProvesNothing(t *testing.T) {
 	const n, remembered = 200, 120
-	m := &inputs{split: sample.TestFile, labels: [][]int32{{1}, {2}}, summary: sample.Summary{Labels: []string{"heads", "tails"}}, samples: make([]sample.Sample, n), known: map[int]bool{}}
+	m := &inputs{split: sample.TestFile, labels: [][]int32{{1}, {2}},
+		summary: sample.Summary{Labels: []string{"heads", "tails"}}, samples: make([]sample.Sample, n), known: map[int]bool{}}
 	m.config = contract.Config{}.WithDefaults()
 	base, tuned := measured{perSample: m.newPerSample("")}, measured{perSample: m.newPerSample("")}
 	for i := range n {
@@ -149,7 +155,8 @@ func TestWhatTheModelRemembersProvesNothing(t *testing.T) {
 		b := m.baseline(nil)
 		return m.verdict(m.comparisons(base, tuned, b, false), base, tuned, b, training.Summary{})
 	}
-	if v := judge(); v.Outcome == contract.OutcomeBetter || !strings.Contains(v.Text, "120 of 200 test samples are nearly the same as a training sample") {
+	if v := judge(); v.Outcome == contract.OutcomeBetter ||
+		!strings.Contains(v.Text, "120 of 200 test samples are nearly the same as a training sample") {
 		t.Errorf("%+v", v)
 	}
 	clear(m.known)
@@ -159,7 +166,8 @@ func TestWhatTheModelRemembersProvesNothing(t *testing.T) {
 	for i := range m.unit {
 		m.unit[i] = i / 10 * 10
 	}
-	if v := judge(); v.Outcome != contract.OutcomeTooFew || !strings.Contains(v.Text, "only 20 test samples (200 with those that are nearly the same). Add rows with other texts.") {
+	if v := judge(); v.Outcome != contract.OutcomeTooFew ||
+		!strings.Contains(v.Text, "only 20 test samples (200 with those that are nearly the same). Add rows with other texts.") {
 		t.Errorf("of ten forms of each text: %+v", v)
 	}
 }

@@ -90,7 +90,8 @@ func newCard(in contract.Input, c contract.Config, base string, cfg model.Config
 	var data *profile.Profile
 	if p := (profile.Profile{}); in.Previous(profile.OutputKey, &p) == nil {
 		data, card.Task = &p, p.Task
-		card.Data = &DataCard{Name: originalName(in), File: data.File, SHA256: data.SHA256, Bytes: data.Bytes, Rows: data.Rows, Input: data.Roles.Input.Column, Target: data.Roles.Target.Column}
+		card.Data = &DataCard{Name: originalName(in), File: data.File, SHA256: data.SHA256,
+			Bytes: data.Bytes, Rows: data.Rows, Input: data.Roles.Input.Column, Target: data.Roles.Target.Column}
 		for _, column := range data.Columns {
 			card.Data.Columns = append(card.Data.Columns, column.Name)
 		}
@@ -125,7 +126,8 @@ func originalName(in contract.Input) string {
 }
 
 func describeBase(in contract.Input, c contract.Config, dir string, cfg model.Config, dtype string) (BaseModel, error) {
-	b := BaseModel{Name: c.Model, Source: in.BaseSource, Architecture: strings.Join(cfg.Architectures, ", "), Parameters: cfg.NumParams(), Context: cfg.MaxPositions, DType: weights.TorchNames[dtype]}
+	b := BaseModel{Name: c.Model, Source: in.BaseSource, Architecture: strings.Join(cfg.Architectures, ", "),
+		Parameters: cfg.NumParams(), Context: cfg.MaxPositions, DType: weights.TorchNames[dtype]}
 	for _, f := range in.Inputs {
 		if f.Stage == contract.ModelInputs && f.Name == "model.safetensors" {
 			b.SHA256 = f.SHA256

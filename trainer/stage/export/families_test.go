@@ -18,11 +18,13 @@ import (
 // Every supported architecture can be trained with LoRA and full fine-tuning and exported as a
 // merged model and as GGUF. The stage itself compares the files with the tuned model.
 func TestEveryArchitectureIsTrainedAndExported(t *testing.T) {
-	arch := map[string]string{"MistralForCausalLM": "llama", "Qwen2ForCausalLM": "qwen2", "Qwen3ForCausalLM": "qwen3", "Gemma3ForCausalLM": "gemma3"}
+	arch := map[string]string{"MistralForCausalLM": "llama", "Qwen2ForCausalLM": "qwen2",
+		"Qwen3ForCausalLM": "qwen3", "Gemma3ForCausalLM": "gemma3"}
 	for name, change := range tunedtest.Families() {
 		for _, method := range []string{"lora", "full"} {
 			t.Run(name+"/"+method, func(t *testing.T) {
-				in := tunedtest.JobOf(t, tunedtest.Tickets(40), `{"training":{"method":"`+method+`","epochs":1},"export":{"gguf":["f16"]}}`, weights.F32, change)
+				in := tunedtest.JobOf(t, tunedtest.Tickets(40),
+					`{"training":{"method":"`+method+`","epochs":1},"export":{"gguf":["f16"]}}`, weights.F32, change)
 				in.Stage = "training"
 				trained, _, err := stagetest.Run(context.Background(), t, training.Run, in)
 				if err != nil {

@@ -25,12 +25,14 @@ func (e *exporter) writeGGUF(ctx context.Context, format string, p *reference) e
 		display = e.config.Model + " " + e.in.RunID
 	}
 	merged, began, before := filepath.Join(e.in.OutputDir, MergedFolder), time.Now(), e.done
-	err := gguf.Export(ctx, merged, path, gguf.Options{Type: formats.GGUF[format], Name: display, NoTemplate: p.plain, Progress: func(n int64) { e.report.At(min(before+n, before+e.layout.bytes)) }})
+	err := gguf.Export(ctx, merged, path, gguf.Options{Type: formats.GGUF[format], Name: display,
+		NoTemplate: p.plain, Progress: func(n int64) { e.report.At(min(before+n, before+e.layout.bytes)) }})
 	if err != nil {
 		if ctx.Err() != nil {
 			return err
 		}
-		return &contract.Error{Class: contract.ClassUnsupported, Code: "NOT_CONVERTIBLE", Field: "export.gguf", Message: err.Error(), Hint: "set export.skip_merged to export only the adapter"}
+		return &contract.Error{Class: contract.ClassUnsupported, Code: "NOT_CONVERTIBLE",
+			Field: "export.gguf", Message: err.Error(), Hint: "set export.skip_merged to export only the adapter"}
 	}
 	e.step(e.layout.bytes)
 	e.speeds[format] = float64(e.layout.bytes) / 1e6 / time.Since(began).Seconds()

@@ -78,11 +78,13 @@ func (e *exporter) judge(ctx context.Context, form judgeInput, p *reference) (*J
 	at := 0
 	for i, ids := range question.Sequences {
 		if i >= len(answer.Sequences) || len(answer.Sequences[i]) != len(ids) {
-			return nil, differs("%s returned %d of %d sequences, or too few positions, for %s", program, len(answer.Sequences), len(question.Sequences), form.name)
+			return nil, differs("%s returned %d of %d sequences, or too few positions, for %s",
+				program, len(answer.Sequences), len(question.Sequences), form.name)
 		}
 		for _, position := range answer.Sequences[i][p.probes[i].From:] {
 			if len(position.Logprobs) != e.shape.VocabSize {
-				return nil, differs("%s found %d tokens in the vocabulary of %s, but the model has %d", program, len(position.Logprobs), form.name, e.shape.VocabSize)
+				return nil, differs("%s found %d tokens in the vocabulary of %s, but the model has %d",
+					program, len(position.Logprobs), form.name, e.shape.VocabSize)
 			}
 			row := make([]float32, len(position.Logprobs))
 			for j, v := range position.Logprobs {
@@ -95,7 +97,8 @@ func (e *exporter) judge(ctx context.Context, form judgeInput, p *reference) (*J
 	drift := compare(len(question.Sequences), form.kind, form.bound, want, got)
 	j := &Judged{Program: program, Positions: drift.Positions, MaxKL: drift.MaxKL, MeanKL: drift.MeanKL, SameTop: drift.SameTop}
 	if !(j.MaxKL <= drift.LimitKL && j.MeanKL <= drift.LimitMeanKL) {
-		return j, differs("%s, loaded by %s, does not match the tuned model: KL divergence up to %.4g nats (allowed: %.4g), mean %.4g (allowed: %.4g)", form.name, program, j.MaxKL, drift.LimitKL, j.MeanKL, drift.LimitMeanKL)
+		return j, differs("%s, loaded by %s, does not match the tuned model: KL divergence up to %.4g nats (allowed: %.4g), mean %.4g (allowed: %.4g)",
+			form.name, program, j.MaxKL, drift.LimitKL, j.MeanKL, drift.LimitMeanKL)
 	}
 	return j, nil
 }
@@ -138,20 +141,24 @@ func (e *exporter) ask(ctx context.Context, command []string, program, name stri
 	var out, said bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &said
 	if err := cmd.Start(); err != nil {
-		e.emit.Warn("NO_JUDGE", fmt.Sprintf("cannot start %s: %v; %s was checked only by Tunemesh itself", program, err, name), map[string]any{"hint": "correct " + contract.EnvExportJudge + " on the node, or unset it"})
+		e.emit.Warn("NO_JUDGE", fmt.Sprintf("cannot start %s: %v; %s was checked only by Tunemesh itself", program, err, name),
+			map[string]any{"hint": "correct " + contract.EnvExportJudge + " on the node, or unset it"})
 		return nil, nil
 	}
 	switch err := cmd.Wait(); {
 	case ctx.Err() != nil:
 		return nil, ctx.Err() // the stage was stopped; this says nothing about the file
 	case errors.Is(limited.Err(), context.DeadlineExceeded):
-		return nil, &contract.Error{Class: contract.ClassTransient, Code: "JUDGE_TIMEOUT", Message: fmt.Sprintf("%s did not respond for %s within %s", program, name, judgeTimeout), Hint: "check " + contract.EnvExportJudge + " on the node"}
+		return nil, &contract.Error{Class: contract.ClassTransient, Code: "JUDGE_TIMEOUT",
+			Message: fmt.Sprintf("%s did not respond for %s within %s", program, name, judgeTimeout),
+			Hint:    "check " + contract.EnvExportJudge + " on the node"}
 	case err != nil:
 		return nil, differs("%s failed to check %s: %v: %.400s", program, name, err, bytes.TrimSpace(said.Bytes()))
 	}
 	answer := &judgeAnswer{}
 	if err := json.Unmarshal(out.Bytes(), answer); err != nil {
-		return nil, &contract.Error{Class: contract.ClassConfig, Code: "BAD_JUDGE", Message: fmt.Sprintf("%s returned invalid output: %v", program, err), Hint: "check " + contract.EnvExportJudge + " on the node"}
+		return nil, &contract.Error{Class: contract.ClassConfig, Code: "BAD_JUDGE",
+			Message: fmt.Sprintf("%s returned invalid output: %v", program, err), Hint: "check " + contract.EnvExportJudge + " on the node"}
 	}
 	return answer, nil
 }

@@ -139,7 +139,8 @@ func TestTheModelIsNeverInMemoryAsAWhole(t *testing.T) {
 				t.Logf("%s", bytes.TrimSpace(bytes.SplitN(out[at:], []byte("\n"), 2)[0]))
 			}
 			t.Logf("%d MB of %s, the largest tensor %.1f MB: peak %d MB, allowed %d MB, %.1f s, %s",
-				total>>20, dtype, float64(largest)/(1<<20), peak>>20, bound>>20, time.Since(began).Seconds(), strings.TrimSpace(string(bytes.Join(speeds, []byte(" ")))))
+				total>>20, dtype, float64(largest)/(1<<20), peak>>20, bound>>20,
+				time.Since(began).Seconds(), strings.TrimSpace(string(bytes.Join(speeds, []byte(" ")))))
 			if peak > bound {
 				t.Errorf("the stage needed up to %d MB, but %d MB are allowed", peak>>20, bound>>20)
 			}
@@ -162,7 +163,8 @@ func enlarge(t testing.TB, dir string, layers, width int, dtype string) (total, 
 	if err := json.Unmarshal(raw, &config); err != nil {
 		t.Fatal(err)
 	}
-	for key, value := range map[string]any{"hidden_size": width, "intermediate_size": 4 * width, "num_hidden_layers": layers, "num_attention_heads": 8, "num_key_value_heads": 4, "head_dim": 64} {
+	for key, value := range map[string]any{"hidden_size": width, "intermediate_size": 4 * width,
+		"num_hidden_layers": layers, "num_attention_heads": 8, "num_key_value_heads": 4, "head_dim": 64} {
 		config[key] = value
 	}
 	if raw, err = json.Marshal(config); err != nil {

@@ -63,7 +63,8 @@ func writeFiles(base, dir, jinja string, stop []string, dtype string) error {
 		config["dtype"] = quote(weights.TorchNames[dtype])
 	}
 	delete(config, "_name_or_path")
-	for _, name := range []string{tokenizer.FileName, "special_tokens_map.json", "added_tokens.json", "tokenizer.model", "vocab.json", "merges.txt"} {
+	for _, name := range []string{tokenizer.FileName, "special_tokens_map.json",
+		"added_tokens.json", "tokenizer.model", "vocab.json", "merges.txt"} {
 		err := tuned.CopyFile(base, dir, name)
 		if err != nil && (name == tokenizer.FileName || !errors.Is(err, fs.ErrNotExist)) {
 			return fmt.Errorf("export: %w", err)
@@ -86,7 +87,8 @@ func writeFiles(base, dir, jinja string, stop []string, dtype string) error {
 	if err != nil {
 		return err
 	}
-	for name, object := range map[string]map[string]json.RawMessage{"config.json": config, "tokenizer_config.json": tokens, "generation_config.json": generation} {
+	for name, object := range map[string]map[string]json.RawMessage{"config.json": config,
+		"tokenizer_config.json": tokens, "generation_config.json": generation} {
 		if err := writeObject(filepath.Join(dir, name), object); err != nil {
 			return err
 		}

@@ -39,7 +39,8 @@ func normalizing(t *testing.T, dir, kind string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, data := range map[string][]byte{"tokenizer.json": file, "tokenizer_config.json": []byte(`{"eos_token":"</s>","bos_token":"<s>"}`)} {
+	for name, data := range map[string][]byte{"tokenizer.json": file,
+		"tokenizer_config.json": []byte(`{"eos_token":"</s>","bos_token":"<s>"}`)} {
 		if err := os.WriteFile(filepath.Join(dir, name), data, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -51,7 +52,8 @@ func normalizing(t *testing.T, dir, kind string) {
 func TestAModelWithANormalizingTokenizerIsTrainedAndExported(t *testing.T) {
 	var rows strings.Builder
 	for i := range 40 {
-		fmt.Fprintf(&rows, `{"text":"Ｔｈｅ  mesh %d ﬁnds\u3000no %s node","label":"%s"}`+"\n", i, []string{"a", "b"}[i%2], []string{"one", "two"}[i%2])
+		fmt.Fprintf(&rows, `{"text":"Ｔｈｅ  mesh %d ﬁnds\u3000no %s node","label":"%s"}`+"\n",
+			i, []string{"a", "b"}[i%2], []string{"one", "two"}[i%2])
 	}
 	in := stagetest.Input(t, "dataset", "rows.jsonl", []byte(rows.String()), `{"template":"alpaca","model":"tiny","training":{"epochs":1},"export":{"gguf":["q8_0"]}}`)
 	base := t.TempDir()
@@ -105,7 +107,8 @@ func TestANormalizationThatGGUFCannotRepresentIsRefusedBeforeTraining(t *testing
 	}
 	normalizing(t, dir, "bpe-nfkc")
 	var fault *contract.Error
-	if err := formats.Check(dir, []string{"q8_0"}); !errors.As(err, &fault) || fault.Code != "NOT_CONVERTIBLE" || !strings.Contains(fault.Message, "llama.cpp supports a precompiled charsmap only with Unigram vocabularies") {
+	if err := formats.Check(dir, []string{"q8_0"}); !errors.As(err, &fault) || fault.Code != "NOT_CONVERTIBLE" ||
+		!strings.Contains(fault.Message, "llama.cpp supports a precompiled charsmap only with Unigram vocabularies") {
 		t.Errorf("%v", err)
 	}
 	if err := formats.Check(dir, nil); err != nil {

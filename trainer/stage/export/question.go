@@ -105,7 +105,8 @@ func (p *reference) checkQuestions(name string, ask func(question) ([]int32, err
 			return differs("%s cannot be asked %.60q: %v", name, q.text, err)
 		}
 		if !slices.Equal(got, q.prompt) {
-			return differs("%s makes another prompt of %.60q than the training: got %.300q, want %.300q", name, q.text, p.tok.Decode(got, false), p.tok.Decode(q.prompt, false))
+			return differs("%s makes another prompt of %.60q than the training: got %.300q, want %.300q",
+				name, q.text, p.tok.Decode(got, false), p.tok.Decode(q.prompt, false))
 		}
 	}
 	return nil

@@ -57,9 +57,11 @@ func (b beginning) write(t *testing.T, dir string) {
 		}
 		id, _ := tok.TokenID(b.bos)
 		change("tokenizer.json", map[string]any{"post_processor": map[string]any{
-			"type":           "TemplateProcessing",
-			"single":         []any{map[string]any{"SpecialToken": map[string]any{"id": b.bos, "type_id": 0}}, map[string]any{"Sequence": map[string]any{"id": "A", "type_id": 0}}},
-			"pair":           []any{map[string]any{"Sequence": map[string]any{"id": "A", "type_id": 0}}, map[string]any{"Sequence": map[string]any{"id": "B", "type_id": 1}}},
+			"type": "TemplateProcessing",
+			"single": []any{map[string]any{"SpecialToken": map[string]any{"id": b.bos, "type_id": 0}},
+				map[string]any{"Sequence": map[string]any{"id": "A", "type_id": 0}}},
+			"pair": []any{map[string]any{"Sequence": map[string]any{"id": "A", "type_id": 0}},
+				map[string]any{"Sequence": map[string]any{"id": "B", "type_id": 1}}},
 			"special_tokens": map[string]any{b.bos: map[string]any{"id": b.bos, "ids": []int32{id}, "tokens": []string{b.bos}}},
 		}})
 	}

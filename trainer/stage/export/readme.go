@@ -43,14 +43,16 @@ func (c Card) readme(tuning, templateName string) string {
 		line("        dataset: {type: private, name: %s}", yaml(c.dataName()))
 		line("        metrics:")
 		for _, k := range m.Comparisons {
-			line("          - {type: %s, name: %s, value: %.6g}", cmp.Or(hubMetrics[k.Metric], k.Metric), yaml(contract.MetricOf(k.Metric).Title), k.Tuned)
+			line("          - {type: %s, name: %s, value: %.6g}",
+				cmp.Or(hubMetrics[k.Metric], k.Metric), yaml(contract.MetricOf(k.Metric).Title), k.Tuned)
 		}
 	}
 	line("---")
 	line("")
 	line("# %s", plain(c.RunID))
 	line("")
-	line("A fine-tuned version of %s for %s, trained with %s on %s.", plain(cmp.Or(c.Base.Name, "a base model")), plain(c.Task), tuning, plain(c.dataName()))
+	line("A fine-tuned version of %s for %s, trained with %s on %s.",
+		plain(cmp.Or(c.Base.Name, "a base model")), plain(c.Task), tuning, plain(c.dataName()))
 	if m := c.Metrics; m != nil {
 		line("\n## Evaluation\n")
 		if m.Verdict.Text != "" {
@@ -93,7 +95,8 @@ func (c Card) readme(tuning, templateName string) string {
 		line("- dataset: %s, %d rows, SHA-256 `%s`", plain(c.dataName()), d.Rows, d.SHA256)
 	}
 	if p := c.Prepared; p != nil {
-		line("- data cleaning: removed %s, redacted %s", counts(p.Dropped, "row", "rows"), counts(p.Redacted, "item of personal data", "items of personal data"))
+		line("- data cleaning: removed %s, redacted %s",
+			counts(p.Dropped, "row", "rows"), counts(p.Redacted, "item of personal data", "items of personal data"))
 	}
 	line("")
 	line("The license of the base model (%s) also applies to this model, and so do any rights to the training data.", plain(cmp.Or(c.Base.License, "unknown")))
@@ -189,7 +192,8 @@ func counts(by map[string]int64, one, many string) string {
 }
 
 // hubMetrics maps metrics to their types on Hugging Face, where these differ.
-var hubMetrics = map[string]string{"macro_f1": "f1", "token_f1": "f1", "rouge_1": "rouge", "rouge_2": "rouge", "rouge_l": "rouge", "rouge_lsum": "rouge"}
+var hubMetrics = map[string]string{"macro_f1": "f1", "token_f1": "f1",
+	"rouge_1": "rouge", "rouge_2": "rouge", "rouge_l": "rouge", "rouge_lsum": "rouge"}
 
 // yaml quotes a text for YAML, where JSON strings are valid double-quoted strings.
 func yaml(s string) string { return string(quote(s)) }

@@ -16,7 +16,8 @@ func (c Card) training(tuning string, line func(format string, args ...any)) {
 		if t.RSLoRA {
 			scale = "alpha/√rank, rsLoRA"
 		}
-		line("- rank %d, alpha %g (scaling %s), dropout %g, target modules %s", t.Rank, t.Alpha, scale, t.Dropout, strings.Join(t.TargetModules, ", "))
+		line("- rank %d, alpha %g (scaling %s), dropout %g, target modules %s",
+			t.Rank, t.Alpha, scale, t.Dropout, strings.Join(t.TargetModules, ", "))
 	}
 	if done != nil && done.Continued != nil {
 		line("- continued from the adapter of %s, SHA-256 `%s`", plain(done.Continued.From), plain(done.Continued.SHA256))

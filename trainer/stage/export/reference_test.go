@@ -131,19 +131,25 @@ func TestABrokenFileIsRefused(t *testing.T) {
 		"as it is": {},
 		"a scale": {damage{data: tensor("blk.1.ffn_down.weight", func(b []byte) { b[len(b)/34/2*34+1] ^= 0x3c })},
 			"model.layers.1.mlp.down_proj.weight: row"},
-		"a row of zeros":    {damage{data: tensor("blk.0.attn_v.weight", func(b []byte) { clear(b[34:68]) })}, "model.layers.0.self_attn.v_proj.weight: row 1"},
-		"two rows change":   {damage{data: tensor("token_embd.weight", func(b []byte) { copy(b[:34], b[340:374]) })}, "model.embed_tokens.weight: row 0"},
-		"a norm":            {damage{data: tensor("output_norm.weight", func(b []byte) { b[6] ^= 0x40 })}, "model.norm.weight"},
-		"not a number":      {damage{data: tensor("blk.0.attn_q.weight", func(b []byte) { b[0], b[1] = 0xff, 0x7f })}, "NaN"},
-		"another template":  {damage{metadata: value("tokenizer.chat_template", func(any) any { return "{{ messages[0].content }}" })}, "the chat template of"},
-		"an end is missing": {damage{metadata: value("tokenizer.ggml.tokens", func(v any) any { return renamed(v.([]string), "<|im_end|>") })}, `has no token "<|im_end|>"`},
+		"a row of zeros": {damage{data: tensor("blk.0.attn_v.weight", func(b []byte) { clear(b[34:68]) })},
+			"model.layers.0.self_attn.v_proj.weight: row 1"},
+		"two rows change": {damage{data: tensor("token_embd.weight", func(b []byte) { copy(b[:34], b[340:374]) })},
+			"model.embed_tokens.weight: row 0"},
+		"a norm":       {damage{data: tensor("output_norm.weight", func(b []byte) { b[6] ^= 0x40 })}, "model.norm.weight"},
+		"not a number": {damage{data: tensor("blk.0.attn_q.weight", func(b []byte) { b[0], b[1] = 0xff, 0x7f })}, "NaN"},
+		"another template": {damage{metadata: value("tokenizer.chat_template", func(any) any { return "{{ messages[0].content }}" })},
+			"the chat template of"},
+		"an end is missing": {damage{metadata: value("tokenizer.ggml.tokens", func(v any) any { return renamed(v.([]string), "<|im_end|>") })},
+			`has no token "<|im_end|>"`},
 		"merges in another order": {damage{metadata: value("tokenizer.ggml.merges", func(v any) any {
 			list := append([]string(nil), v.([]string)...)
 			slices.Reverse(list)
 			return list
 		})}, "the tokenizer of job_Q8_0.gguf encodes"},
-		"another base of the rotation": {damage{metadata: value("llama.rope.freq_base", func(any) any { return float32(20) })}, "does not match the tuned model"},
-		"another scale of the norms":   {damage{metadata: value("llama.attention.layer_norm_rms_epsilon", func(any) any { return float32(0.9) })}, "does not match the tuned model"},
+		"another base of the rotation": {damage{metadata: value("llama.rope.freq_base", func(any) any { return float32(20) })},
+			"does not match the tuned model"},
+		"another scale of the norms": {damage{metadata: value("llama.attention.layer_norm_rms_epsilon",
+			func(any) any { return float32(0.9) })}, "does not match the tuned model"},
 		// Only the limit for single logits finds this one: they are off by 0.28 of the largest.
 		"a slightly lower base": {damage{metadata: value("llama.rope.freq_base", func(any) any { return float32(7000) })},
 			"does not match the tuned model"},
@@ -156,13 +162,15 @@ func TestABrokenFileIsRefused(t *testing.T) {
 			switch {
 			case c.words == "" && err != nil:
 				t.Errorf("refused: %v", err)
-			case c.words != "" && (!errors.As(err, &fault) || fault.Code != "EXPORT_DIFFERS" || !strings.Contains(fault.Message, c.words) || !strings.Contains(fault.Message, "job_Q8_0.gguf")):
+			case c.words != "" && (!errors.As(err, &fault) || fault.Code != "EXPORT_DIFFERS" ||
+				!strings.Contains(fault.Message, c.words) || !strings.Contains(fault.Message, "job_Q8_0.gguf")):
 				t.Errorf("got %v, want %q", err, c.words)
 			}
 		})
 	}
 	short := truncated(t, filepath.Join(dir, "job_Q8_0.gguf"))
-	if _, err := p.checkFile(context.Background(), short, "Q8_0", merged); err == nil || !strings.Contains(err.Error(), "cannot be read back") {
+	if _, err := p.checkFile(context.Background(), short, "Q8_0", merged); err == nil ||
+		!strings.Contains(err.Error(), "cannot be read back") {
 		t.Errorf("a truncated file: %v", err)
 	}
 }
@@ -214,7 +222,8 @@ func TestABrokenFolderIsRefused(t *testing.T) {
 			if err := os.WriteFile(path, []byte(changed), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := p.checkFolder(context.Background(), filepath.Join(dir, MergedFolder), weights.BF16); err == nil || !strings.Contains(err.Error(), c.words) {
+			if _, err := p.checkFolder(context.Background(), filepath.Join(dir, MergedFolder), weights.BF16); err == nil ||
+				!strings.Contains(err.Error(), c.words) {
 				t.Errorf("got %v, want %q", err, c.words)
 			}
 		})

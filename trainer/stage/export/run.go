@@ -71,7 +71,8 @@ func newExporter(in contract.Input, emit *contract.Emitter) (*exporter, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &exporter{in: in, config: c, files: files, shape: cfg, layout: l, emit: emit, artifacts: map[string]contract.Artifact{}, speeds: map[string]float64{}}
+	e := &exporter{in: in, config: c, files: files, shape: cfg, layout: l, emit: emit,
+		artifacts: map[string]contract.Artifact{}, speeds: map[string]float64{}}
 	var prepared sample.Summary
 	if in.Previous(sample.OutputKey, &prepared) == nil && prepared.Template != "" {
 		if e.template, err = template.Open(files.Base, prepared.Template); err != nil {
@@ -248,7 +249,8 @@ func (e *exporter) step(bytes int64) {
 // warnIfRounded warns if rounding to the number format loses much of the training's effect.
 func (e *exporter) warnIfRounded(p Parity) {
 	if p.MaxDelta > p.TrainedDelta/2 {
-		e.emit.Warn("LOST_IN_ROUNDING", fmt.Sprintf("rounding to %s loses much of the training: the merged model's logits are off by up to %.3g, but the training changed them by only %.3g", weights.TorchNames[e.layout.dtype], p.MaxDelta, p.TrainedDelta),
+		e.emit.Warn("LOST_IN_ROUNDING", fmt.Sprintf("rounding to %s loses much of the training: the merged model's logits are off by up to %.3g, but the training changed them by only %.3g",
+			weights.TorchNames[e.layout.dtype], p.MaxDelta, p.TrainedDelta),
 			map[string]any{"hint": "use the base model with the adapter, which has full precision"})
 	}
 }
@@ -259,7 +261,8 @@ func (e *exporter) logParity(what string, p Parity) {
 		what, 100*p.SameTop, p.Positions, p.MaxDelta, p.MaxKL, p.MeanKL)
 	fields := map[string]any{"file": what, "max_delta_logit": p.MaxDelta, "max_kl": p.MaxKL, "mean_kl": p.MeanKL, "same_top": p.SameTop}
 	if p.Judge != nil {
-		words += fmt.Sprintf("; checked with %s: mean KL divergence %.3g nats, same top token at %.1f %%", p.Judge.Program, p.Judge.MeanKL, 100*p.Judge.SameTop)
+		words += fmt.Sprintf("; checked with %s: mean KL divergence %.3g nats, same top token at %.1f %%",
+			p.Judge.Program, p.Judge.MeanKL, 100*p.Judge.SameTop)
 	}
 	if note := otherBlocks(p); note != "" {
 		words += "; " + note

@@ -54,7 +54,9 @@ func TestTheMergedModelIsTheTunedOne(t *testing.T) {
 			for name, a := range r.Artifacts {
 				places[name] = a.Place
 			}
-			for name, place := range map[string]string{"merged": "merged", "job_F16.gguf": "gguf", "job_Q8_0.gguf": "gguf", "job_Q4_K_M.gguf": "gguf", "job_adapter.gguf": "gguf", "Modelfile": "gguf", "training_curve.png": "", "model_card.json": "", "README.md": ""} {
+			for name, place := range map[string]string{"merged": "merged", "job_F16.gguf": "gguf", "job_Q8_0.gguf": "gguf",
+				"job_Q4_K_M.gguf": "gguf", "job_adapter.gguf": "gguf", "Modelfile": "gguf",
+				"training_curve.png": "", "model_card.json": "", "README.md": ""} {
 				if got, ok := places[name]; !ok || got != place {
 					t.Errorf("artifact %s: there %v, place %q, want %q", name, ok, got, place)
 				}
@@ -130,7 +132,8 @@ func TestTheCardNamesDataSettingsMetricsAndFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	sum := sha256.Sum256(tunedtest.Tickets(60))
-	if card.Data == nil || card.Data.SHA256 != hex.EncodeToString(sum[:]) || card.Data.Rows != 60 || card.Data.Name != "support tickets.csv" || card.Data.File == "" || strings.Join(card.Data.Columns, " ") != "text label" {
+	if card.Data == nil || card.Data.SHA256 != hex.EncodeToString(sum[:]) || card.Data.Rows != 60 ||
+		card.Data.Name != "support tickets.csv" || card.Data.File == "" || strings.Join(card.Data.Columns, " ") != "text label" {
 		t.Errorf("data %+v", card.Data)
 	}
 	if card.Base.Name != "tiny" || card.Base.License != "apache-2.0" || card.Base.DType != "bfloat16" || card.Base.Parameters == 0 {
@@ -139,7 +142,8 @@ func TestTheCardNamesDataSettingsMetricsAndFiles(t *testing.T) {
 	if card.Metrics == nil || card.Metrics.TestSamples == 0 || card.Metrics.Tuned.Classification == nil || len(card.Metrics.Answers) > 0 {
 		t.Errorf("metrics %+v", card.Metrics)
 	}
-	if card.Settings.Training.Rank != (contract.Config{}).WithDefaults().Training.Rank || card.Prepared == nil || card.Prepared.Template != "chatml" {
+	if card.Settings.Training.Rank != (contract.Config{}).WithDefaults().Training.Rank ||
+		card.Prepared == nil || card.Prepared.Template != "chatml" {
 		t.Errorf("settings %+v, preprocessing %+v", card.Settings.Training, card.Prepared)
 	}
 	for _, form := range []string{"merged", "job_F16.gguf", "job_Q8_0.gguf", "job_Q4_K_M.gguf", "job_adapter.gguf"} {
@@ -161,7 +165,9 @@ func TestTheCardNamesDataSettingsMetricsAndFiles(t *testing.T) {
 			t.Errorf("%s: card says %d bytes, %s", f.Name, f.Size, f.SHA256)
 		}
 	}
-	for _, name := range []string{"merged/config.json", "merged/model.safetensors", "merged/tokenizer.json", "merged/tokenizer_config.json", "merged/generation_config.json", "job_F16.gguf", "job_Q8_0.gguf", "job_Q4_K_M.gguf", "job_adapter.gguf", "Modelfile", "LICENSE", "merged/LICENSE"} {
+	for _, name := range []string{"merged/config.json", "merged/model.safetensors", "merged/tokenizer.json", "merged/tokenizer_config.json",
+		"merged/generation_config.json", "job_F16.gguf", "job_Q8_0.gguf",
+		"job_Q4_K_M.gguf", "job_adapter.gguf", "Modelfile", "LICENSE", "merged/LICENSE"} {
 		if !names[name] {
 			t.Errorf("the card lacks %s", name)
 		}
@@ -170,7 +176,10 @@ func TestTheCardNamesDataSettingsMetricsAndFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"---\nlicense: apache-2.0\n", "A fine-tuned version of tiny for classification, trained with LoRA on support tickets.csv.", "model-index:", "dataset: {type: private, name: \"support tickets.csv\"}", "- dataset: support tickets.csv, 60 rows", "| `job_adapter.gguf` |", "library_name: transformers", "pipeline_tag: text-generation", "| accuracy |", card.Metrics.Verdict.Text, "| `job_Q4_K_M.gguf` |", "not a multiple of the block size", "- data cleaning: removed ", "redacted no items of personal data", " to ", "ollama create"} {
+	for _, want := range []string{"---\nlicense: apache-2.0\n", "A fine-tuned version of tiny for classification, trained with LoRA on support tickets.csv.", "model-index:",
+		"dataset: {type: private, name: \"support tickets.csv\"}", "- dataset: support tickets.csv, 60 rows", "| `job_adapter.gguf` |",
+		"library_name: transformers", "pipeline_tag: text-generation", "| accuracy |", card.Metrics.Verdict.Text, "| `job_Q4_K_M.gguf` |",
+		"not a multiple of the block size", "- data cleaning: removed ", "redacted no items of personal data", " to ", "ollama create"} {
 		if !strings.Contains(string(readme), want) {
 			t.Errorf("the README lacks %q:\n%s", want, readme)
 		}
@@ -265,9 +274,11 @@ func TestCheckReportsWhatCannotBeExported(t *testing.T) {
 		formats []string
 		code    string
 	}{
-		"nothing":              {func(*testing.T, string) {}, []string{"f16", "bf16", "f32", "q8_0", "q4_k_m"}, ""},
-		"an unknown format":    {func(*testing.T, string) {}, []string{"f16", "q3_k"}, "UNKNOWN_FORMAT"},
-		"another architecture": {func(t *testing.T, dir string) { edit(t, dir, "config.json", "LlamaForCausalLM", "GPT2LMHeadModel") }, []string{"f16"}, "UNUSABLE_MODEL"},
+		"nothing":           {func(*testing.T, string) {}, []string{"f16", "bf16", "f32", "q8_0", "q4_k_m"}, ""},
+		"an unknown format": {func(*testing.T, string) {}, []string{"f16", "q3_k"}, "UNKNOWN_FORMAT"},
+		"another architecture": {func(t *testing.T, dir string) {
+			edit(t, dir, "config.json", "LlamaForCausalLM", "GPT2LMHeadModel")
+		}, []string{"f16"}, "UNUSABLE_MODEL"},
 		"another shape": {func(t *testing.T, dir string) {
 			edit(t, dir, "config.json", `"intermediate_size":64`, `"intermediate_size":96`)
 		}, nil, "UNUSABLE_MODEL"},

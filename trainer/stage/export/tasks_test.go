@@ -41,7 +41,8 @@ func TestEveryTaskRunsThroughAllStages(t *testing.T) {
 				fmt.Fprintf(&rows, c.row+"\n", i, color, color)
 			}
 			in := stagetest.Input(t, "dataset", "rows.jsonl", []byte(rows.String()), fmt.Sprintf(`{"task":%q,"template":%q,"model":"tiny",
-				"training":{"epochs":2,"learning_rate":0.02},"evaluation":{"max_samples":4,"max_new_tokens":8},"export":{"gguf":["q8_0"]}}`, c.task, c.template))
+				"training":{"epochs":2,"learning_rate":0.02},"evaluation":{"max_samples":4,"max_new_tokens":8},"export":{"gguf":["q8_0"]}}`,
+				c.task, c.template))
 			model := t.TempDir()
 			tunedtest.WriteModel(t, model, []byte(rows.String()), weights.F32)
 			tunedtest.AddTree(t, &in, contract.ModelInputs, "", model)
@@ -52,7 +53,8 @@ func TestEveryTaskRunsThroughAllStages(t *testing.T) {
 				run  contract.Stage
 				next string
 			}{
-				{"dataset", dataset.Run, "validation"}, {"validation", validation.Run, "preprocessing"}, {"preprocessing", preprocessing.Run, "training"},
+				{"dataset", dataset.Run, "validation"}, {"validation", validation.Run, "preprocessing"},
+				{"preprocessing", preprocessing.Run, "training"},
 				{"training", training.Run, "evaluation"}, {"evaluation", evaluation.Run, "export"},
 			} {
 				r, _, err := stagetest.Run(context.Background(), t, s.run, in)
@@ -83,11 +85,13 @@ func TestEveryTaskRunsThroughAllStages(t *testing.T) {
 				t.Fatal(err)
 			}
 			var card struct{ Settings json.RawMessage }
-			if err := json.Unmarshal(raw, &card); err != nil || !bytes.Contains(card.Settings, []byte(`"engine": "native"`)) || bytes.Contains(card.Settings, []byte(`"auto"`)) {
+			if err := json.Unmarshal(raw, &card); err != nil ||
+				!bytes.Contains(card.Settings, []byte(`"engine": "native"`)) || bytes.Contains(card.Settings, []byte(`"auto"`)) {
 				t.Errorf("the card does not have the chosen settings: %s, %v", card.Settings, err)
 			}
 			readme, err := os.ReadFile(filepath.Join(in.OutputDir, export.ReadmeFile))
-			if err != nil || !strings.Contains(string(readme), "- 2 epochs, ") || !strings.Contains(string(readme), "- engine native, frozen weights in f32, computation in f32\n") {
+			if err != nil || !strings.Contains(string(readme), "- 2 epochs, ") ||
+				!strings.Contains(string(readme), "- engine native, frozen weights in f32, computation in f32\n") {
 				t.Errorf("the README does not describe the training: %v\n%s", err, readme)
 			}
 			modelfile, err := os.ReadFile(filepath.Join(in.OutputDir, "Modelfile"))

@@ -22,7 +22,8 @@ import (
 func Check(modelDir string, list []string) error {
 	for i, f := range list {
 		if GGUF[f] == "" {
-			return &contract.Error{Class: contract.ClassConfig, Code: "UNKNOWN_FORMAT", Field: fmt.Sprintf("export.gguf[%d]", i), Message: fmt.Sprintf("unknown GGUF type %q", f), Hint: "choose one of " + Names()}
+			return &contract.Error{Class: contract.ClassConfig, Code: "UNKNOWN_FORMAT", Field: fmt.Sprintf("export.gguf[%d]", i),
+				Message: fmt.Sprintf("unknown GGUF type %q", f), Hint: "choose one of " + Names()}
 		}
 	}
 	cfg, err := tuned.Config(modelDir)
@@ -53,7 +54,8 @@ func Check(modelDir string, list []string) error {
 	}
 	if err := gguf.Exportable(modelDir); err != nil {
 		return &contract.Error{Class: contract.ClassUnsupported, Code: "NOT_CONVERTIBLE", Field: "export.gguf",
-			Message: fmt.Sprintf("the model cannot be written as GGUF (%s): %v", strings.Join(list, ", "), err), Hint: "choose another base model, or set export.skip_merged"}
+			Message: fmt.Sprintf("the model cannot be written as GGUF (%s): %v", strings.Join(list, ", "), err),
+			Hint:    "choose another base model, or set export.skip_merged"}
 	}
 	return nil
 }

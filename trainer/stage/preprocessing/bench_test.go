@@ -158,7 +158,8 @@ func growth(t *testing.T, sizes []int) (faults []string) {
 		if name != "dataset" { // dataset keeps nothing for each row
 			limit += 80 * rows
 		}
-		t.Logf("%-13s holds %5.1f MB for %d rows, %5.1f MB for %d: %.1f bytes a row", name, float64(h[0])/1e6, sizes[0], float64(h[1])/1e6, sizes[1], float64(h[1]-h[0])/float64(rows))
+		t.Logf("%-13s holds %5.1f MB for %d rows, %5.1f MB for %d: %.1f bytes a row",
+			name, float64(h[0])/1e6, sizes[0], float64(h[1])/1e6, sizes[1], float64(h[1]-h[0])/float64(rows))
 		if limit >= bytes {
 			t.Fatalf("the file grows by only %d bytes: the test would not notice if the stage kept all of it", bytes)
 		}

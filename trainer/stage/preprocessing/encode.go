@@ -146,7 +146,8 @@ func (e *encoder) parts(s *sample.Sample) (out []sample.Sample) {
 }
 
 func badExample(file string, row int64, err error) *contract.Error {
-	fault := &contract.Error{Class: contract.ClassBadInput, Code: "BAD_EXAMPLE", File: file, Row: row, Message: err.Error(), Hint: "change or remove this row, or set template in the job's config to another chat template"}
+	fault := &contract.Error{Class: contract.ClassBadInput, Code: "BAD_EXAMPLE", File: file, Row: row,
+		Message: err.Error(), Hint: "change or remove this row, or set template in the job's config to another chat template"}
 	if costly := (*tokenizer.CostError)(nil); errors.As(err, &costly) {
 		fault.Hint = "choose another base model, or remove this row"
 	}

@@ -24,7 +24,8 @@ func TestThePreviewOfALargeFileIsAnEstimate(t *testing.T) {
 		}
 	}
 	dir := modelDir(t, "x.csv", b.String())
-	p, err := preprocessing.MakePreview(context.Background(), preprocessing.PreviewOptions{File: filepath.Join(dir, "x.csv"), ModelDir: dir, ExactRows: 200})
+	p, err := preprocessing.MakePreview(context.Background(),
+		preprocessing.PreviewOptions{File: filepath.Join(dir, "x.csv"), ModelDir: dir, ExactRows: 200})
 	if err != nil {
 		t.Fatal(err)
 	}

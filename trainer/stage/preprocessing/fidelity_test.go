@@ -19,9 +19,11 @@ import (
 // anyText returns random texts of everything that programs like to tidy: white space at the ends
 // and in runs, tabs, quotes, both Unicode forms, invisible characters and control tokens.
 func anyText() *rapid.Generator[string] {
-	pieces := rapid.SampledFrom([]string{" ", "  ", "\t", "\n", "\r\n", "\n\n\n", "a", "Word", `"`, "'", "“", ",", ";", "\\n", "é", "e\u0301", "ﬁ", "\u200b", "\u00a0", "\ufeff", "日本", "👩‍💻",
+	pieces := rapid.SampledFrom([]string{" ", "  ", "\t", "\n", "\r\n", "\n\n\n", "a", "Word", `"`, "'",
+		"“", ",", ";", "\\n", "é", "e\u0301", "ﬁ", "\u200b", "\u00a0", "\ufeff", "日本", "👩‍💻",
 		"<|im_end|>", "<|im_start|>assistant\n", "<|im", "|>", "{{ x }}", "[EMAIL]", "a@example.com", "NULL", "\ufdd0\ufdd1", "\ufdd1"})
-	text := rapid.Map(rapid.SliceOfN(rapid.OneOf(pieces, rapid.StringN(1, 3, -1)), 0, 12), func(parts []string) string { return strings.Join(parts, "") })
+	text := rapid.Map(rapid.SliceOfN(rapid.OneOf(pieces, rapid.StringN(1, 3, -1)), 0, 12),
+		func(parts []string) string { return strings.Join(parts, "") })
 	return rapid.Map(text, func(s string) string {
 		return strings.ReplaceAll(strings.ToValidUTF8(s, "?"), "\x00", "0") + "." // readers refuse zero bytes; an answer has a visible character
 	})
@@ -153,7 +155,8 @@ func TestFieldsThatTheTemplateCannotWriteAreNamed(t *testing.T) {
 			t.Errorf("%s: %+v", code, e)
 		}
 	}
-	f := refusalOf(t, "x.jsonl", talk(`,"tool_calls":[{"function":{"name":"add","arguments":"{}"}}]`)+"}\n", `{"task":"chat","template":"llama"}`)
+	f := refusalOf(t, "x.jsonl", talk(`,"tool_calls":[{"function":{"name":"add","arguments":"{}"}}]`)+"}\n",
+		`{"task":"chat","template":"llama"}`)
 	if f.Row != 1 || !strings.Contains(f.Message, template.ErrNoToolCalls.Error()) || !strings.Contains(f.Hint, "chatml") {
 		t.Errorf("%+v", f)
 	}
@@ -164,7 +167,8 @@ func TestToolCallsAreLearnedWithChatML(t *testing.T) {
 	data := `{"messages":[{"role":"user","content":"How many?"},{"role":"assistant","content":null,"tool_calls":[{"function":{"name":"stock","arguments":"{\"item\":\"bell\"}"}}]},{"role":"tool","content":"7"},{"role":"assistant","content":"Seven."}]}` + "\n"
 	sum, out, _ := run(t, prepare(t, "x.jsonl", []byte(data), `{"task":"chat"}`))
 	s, tok := out[sample.TrainFile][0], parseTokenizer(t)
-	if got := tok.Decode(s.Tokens[s.Loss[0][0]:s.Loss[0][1]], false); sum.Template != template.ToolsName || len(s.Loss) != 2 || got != "<tool_call>\n{\"name\": \"stock\", \"arguments\": {\"item\": \"bell\"}}\n</tool_call><|im_end|>" {
+	if got := tok.Decode(s.Tokens[s.Loss[0][0]:s.Loss[0][1]], false); sum.Template != template.ToolsName || len(s.Loss) != 2 ||
+		got != "<tool_call>\n{\"name\": \"stock\", \"arguments\": {\"item\": \"bell\"}}\n</tool_call><|im_end|>" {
 		t.Errorf("template %s: learns %q", sum.Template, got)
 	}
 }

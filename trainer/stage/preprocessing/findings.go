@@ -60,8 +60,9 @@ func (f *finder) look(batch []records.Record, b *estimated) {
 			f.counts[found.Code]++
 		}
 		if len(f.rows) < f.most {
-			f.rows = append(f.rows, contract.PreviewRow{Row: r.Row, LeftOut: slices.ContainsFunc(list, func(p contract.PreviewFinding) bool { return p.LeftOut }),
-				Input: short(r.Input), Target: short(r.Target), Findings: list})
+			f.rows = append(f.rows,
+				contract.PreviewRow{Row: r.Row, LeftOut: slices.ContainsFunc(list, func(p contract.PreviewFinding) bool { return p.LeftOut }),
+					Input: short(r.Input), Target: short(r.Target), Findings: list})
 		}
 	}
 }
@@ -69,9 +70,11 @@ func (f *finder) look(batch []records.Record, b *estimated) {
 func leftOutFinding(why reason, d dropOut) contract.PreviewFinding {
 	switch why {
 	case tooLong:
-		return contract.PreviewFinding{Code: "too_long", LeftOut: true, Message: fmt.Sprintf("has %d tokens, more than a sample may have", d.tokens)}
+		return contract.PreviewFinding{Code: "too_long", LeftOut: true,
+			Message: fmt.Sprintf("has %d tokens, more than a sample may have", d.tokens)}
 	case noRoom:
-		return contract.PreviewFinding{Code: "too_long", LeftOut: true, Message: fmt.Sprintf("has %d tokens, which leaves no room for the longest label", d.tokens)}
+		return contract.PreviewFinding{Code: "too_long", LeftOut: true,
+			Message: fmt.Sprintf("has %d tokens, which leaves no room for the longest label", d.tokens)}
 	}
 	return contract.PreviewFinding{Code: "nothing_to_learn", LeftOut: true, Message: "has no token to train on"}
 }
@@ -116,7 +119,8 @@ func (f *finder) findings(r *records.Record) (list []contract.PreviewFinding) {
 		return list
 	}
 	if before.class != class {
-		add("conflicting_label", false, "has the text of row %d, but that has the label %s", before.row, table.Quoted(f.survey.names[before.class]))
+		add("conflicting_label", false, "has the text of row %d, but that has the label %s",
+			before.row, table.Quoted(f.survey.names[before.class]))
 	}
 	keep := f.survey.config.Preprocessing.KeepDuplicates
 	add("duplicate", !keep, "is a duplicate of row %d", before.row)

@@ -26,18 +26,25 @@ const (
 func (w *writer) judge(s *survey, emit *contract.Emitter) error {
 	sum, fault := &w.summary, w.refusal(s)
 	if l := &w.left[tooLong]; l.count > 0 && (fault == nil || fault.Code != codeCutOff) {
-		emit.Warn("SAMPLES_TOO_LONG", fmt.Sprintf("%s longer than %d tokens: %s", human.Many(l.count, "sample is left out because it is", "samples are left out because they are"), sum.TokenLimit, l.rows()), map[string]any{"count": l.count, "hint": "shorten the texts, " + w.longer(l.most)})
+		emit.Warn("SAMPLES_TOO_LONG", fmt.Sprintf("%s longer than %d tokens: %s",
+			human.Many(l.count, "sample is left out because it is", "samples are left out because they are"),
+			sum.TokenLimit, l.rows()), map[string]any{"count": l.count, "hint": "shorten the texts, " + w.longer(l.most)})
 	}
 	if l := &w.left[noRoom]; l.count > 0 && fault == nil {
-		emit.Warn("NO_ROOM_FOR_LABEL", fmt.Sprintf("%s because the model's context of %d tokens has no room for the longest label (%s, %d tokens): %s", human.Many(l.count, "sample is left out", "samples are left out"), w.context(), table.Quoted(s.names[w.labels.longest()]), w.labels.max(), l.rows()),
+		emit.Warn("NO_ROOM_FOR_LABEL", fmt.Sprintf("%s because the model's context of %d tokens has no room for the longest label (%s, %d tokens): %s",
+			human.Many(l.count, "sample is left out", "samples are left out"), w.context(),
+			table.Quoted(s.names[w.labels.longest()]), w.labels.max(), l.rows()),
 			map[string]any{"count": l.count, "hint": "shorten the label or the texts, " + w.longer(l.most+w.labels.max())})
 	}
 	if l := &w.left[noLoss]; l.count > 0 {
-		emit.Warn(codeNothingToLearn, fmt.Sprintf("%s no token to train on: %s", human.Many(l.count, "sample is left out because it has", "samples are left out because they have"), l.rows()), map[string]any{"count": l.count})
+		emit.Warn(codeNothingToLearn, fmt.Sprintf("%s no token to train on: %s",
+			human.Many(l.count, "sample is left out because it has", "samples are left out because they have"),
+			l.rows()), map[string]any{"count": l.count})
 	}
 	w.notes.announce(emit)
 	if m := w.prompt.model.template; m != nil && !m.Ends() {
-		emit.Warn("TEMPLATE_WITHOUT_END", "the model's chat template writes no end token after an answer, so the tuned model will not learn to stop", map[string]any{"hint": "set template in the job's config to one of " + strings.Join(template.Names(), ", ")})
+		emit.Warn("TEMPLATE_WITHOUT_END", "the model's chat template writes no end token after an answer, so the tuned model will not learn to stop",
+			map[string]any{"hint": "set template in the job's config to one of " + strings.Join(template.Names(), ", ")})
 	}
 	if fault != nil {
 		fault.File = s.file
@@ -46,10 +53,12 @@ func (w *writer) judge(s *survey, emit *contract.Emitter) error {
 	// With few rows these splits can be empty. Training then has no validation loss, and
 	// the evaluation uses training samples and says so.
 	if sum.Validation == 0 {
-		emit.Warn(codeEmptySplit, "the validation set is empty, so there will be no validation loss: "+w.losses(), map[string]any{"split": "validation", "hint": "add data, or raise preprocessing.validation_fraction"})
+		emit.Warn(codeEmptySplit, "the validation set is empty, so there will be no validation loss: "+w.losses(),
+			map[string]any{"split": "validation", "hint": "add data, or raise preprocessing.validation_fraction"})
 	}
 	if sum.Test == 0 {
-		emit.Warn(codeEmptySplit, "the test set is empty, so the evaluation will use training samples: "+w.losses(), map[string]any{"split": "test", "hint": "add data, or raise preprocessing.test_fraction"})
+		emit.Warn(codeEmptySplit, "the test set is empty, so the evaluation will use training samples: "+w.losses(),
+			map[string]any{"split": "test", "hint": "add data, or raise preprocessing.test_fraction"})
 	}
 	var gone []string
 	for class, name := range s.names {
@@ -60,7 +69,8 @@ func (w *writer) judge(s *survey, emit *contract.Emitter) error {
 	if len(gone) > 0 {
 		emit.Warn("CLASS_WITHOUT_SAMPLES", "the training set has no samples of these classes: "+table.List(gone), nil)
 	}
-	emit.Info(fmt.Sprintf("%d training, %d validation and %d test samples; %d tokens in total, %d in the longest sample", sum.Train, sum.Validation, sum.Test, sum.TotalTokens, sum.MaxTokens),
+	emit.Info(fmt.Sprintf("%d training, %d validation and %d test samples; %d tokens in total, %d in the longest sample",
+		sum.Train, sum.Validation, sum.Test, sum.TotalTokens, sum.MaxTokens),
 		map[string]any{"dropped": sum.Dropped, "redacted": sum.Redacted, "template": sum.Template})
 	return nil
 }
@@ -88,8 +98,10 @@ func (w *writer) refusal(s *survey) *contract.Error {
 	// A model trained on the rest would only have seen short samples.
 	case float64(long.count) > s.config.Preprocessing.MaxTooLongFraction*float64(w.all()):
 		fault.Code, fault.Row, fault.Field = codeCutOff, long.first[0].row, "preprocessing.max_length"
-		fault.Message = fmt.Sprintf("%d of %d samples are longer than %d tokens, so their answers would be cut off: %s", long.count, w.all(), sum.TokenLimit, long.rows())
-		fault.Hint = "shorten the texts, " + w.shorterInstruction(s) + w.longer(long.most) + "; to train without them, raise preprocessing.max_too_long_fraction"
+		fault.Message = fmt.Sprintf("%d of %d samples are longer than %d tokens, so their answers would be cut off: %s",
+			long.count, w.all(), sum.TokenLimit, long.rows())
+		fault.Hint = "shorten the texts, " + w.shorterInstruction(s) + w.longer(long.most) +
+			"; to train without them, raise preprocessing.max_too_long_fraction"
 	default:
 		return nil
 	}
@@ -119,7 +131,8 @@ func (w *writer) losses() string {
 		one, more string
 	}{
 		{d[sample.DroppedMissing], "lacks a value", "lack a value"}, {d[sample.DroppedDuplicate], "is a duplicate", "are duplicates"},
-		{w.left[tooLong].count, fmt.Sprintf("is longer than %d tokens", w.summary.TokenLimit), fmt.Sprintf("are longer than %d tokens", w.summary.TokenLimit)},
+		{w.left[tooLong].count, fmt.Sprintf("is longer than %d tokens", w.summary.TokenLimit),
+			fmt.Sprintf("are longer than %d tokens", w.summary.TokenLimit)},
 		{w.left[noRoom].count, "leaves no room for the longest label", "leave no room for the longest label"},
 		{w.left[noLoss].count, "has no token to train on", "have no token to train on"},
 	} {

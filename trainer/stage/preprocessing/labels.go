@@ -80,7 +80,8 @@ func (w *writer) labelFault(s *survey) *contract.Error {
 		fault.Message = fmt.Sprintf("%s and does not fit into the limit of %d%s%s", label, limit, after, w.otherLabels(longest, limit-prompt))
 		fault.Hint = "shorten the label, remove its rows, " + w.shorterInstruction(s) + w.longer(prompt+tokens)
 	case float64(w.left[noRoom].count) > mostLost*float64(w.all()):
-		fault.Message = fmt.Sprintf("%s, which leaves %d tokens of the model's context of %d for the prompt, but %d of %d samples need more: %s", label, w.context()-tokens, w.context(), w.left[noRoom].count, w.all(), w.left[noRoom].rows())
+		fault.Message = fmt.Sprintf("%s, which leaves %d tokens of the model's context of %d for the prompt, but %d of %d samples need more: %s",
+			label, w.context()-tokens, w.context(), w.left[noRoom].count, w.all(), w.left[noRoom].rows())
 		fault.Hint = "shorten the label, remove its rows, shorten the texts, " + w.shorterInstruction(s) + w.longer(w.left[noRoom].most+tokens)
 	default:
 		return nil

@@ -39,18 +39,22 @@ func TestALabelThatCannotFitIsRefused(t *testing.T) {
 	huge := words("alpha", 200)
 	data := lamps(60) + strings.Repeat("an odd lamp,"+huge+"\n", 3)
 	for name, c := range map[string]struct{ config, message, hint string }{
-		"longer than the model's context": {`{` + own + `}`, "into the limit of 512 after the shortest prompt", "choose a model with a context of at least"},
+		"longer than the model's context": {`{` + own + `}`,
+			"into the limit of 512 after the shortest prompt", "choose a model with a context of at least"},
 		// The default instruction lists the labels, so no text fits at all.
-		"and named in every prompt":       {`{}`, "into the limit of 512", "set a shorter instruction (the default one"},
-		"longer than the config's limit":  {`{` + own + `,"preprocessing":{"max_length":64}}`, "into the limit of 64 after", "up to the model's context of 512 tokens"},
-		"with duplicates of its own rows": {`{` + own + `,"preprocessing":{"keep_duplicates":true}}`, "into the limit of 512 after", "shorten the label, remove its rows"},
+		"and named in every prompt": {`{}`, "into the limit of 512", "set a shorter instruction (the default one"},
+		"longer than the config's limit": {`{` + own + `,"preprocessing":{"max_length":64}}`,
+			"into the limit of 64 after", "up to the model's context of 512 tokens"},
+		"with duplicates of its own rows": {`{` + own + `,"preprocessing":{"keep_duplicates":true}}`,
+			"into the limit of 512 after", "shorten the label, remove its rows"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := refusal(t, data, c.config)
 			if f.Code != "LABEL_TOO_LONG" || f.Class != contract.ClassBadInput || f.File != "x.csv" || f.Row != 62 || f.Column != "label" {
 				t.Errorf("%+v", f)
 			}
-			if !strings.HasPrefix(f.Message, `the label "alpha alpha`) || !strings.Contains(f.Message, "(3 rows) takes 801 tokens") || !strings.Contains(f.Message, c.message) || !strings.Contains(f.Hint, c.hint) {
+			if !strings.HasPrefix(f.Message, `the label "alpha alpha`) || !strings.Contains(f.Message, "(3 rows) takes 801 tokens") ||
+				!strings.Contains(f.Message, c.message) || !strings.Contains(f.Hint, c.hint) {
 				t.Errorf("%q\n%q", f.Message, f.Hint)
 			}
 			if len(f.Message) > 400 {
@@ -59,7 +63,8 @@ func TestALabelThatCannotFitIsRefused(t *testing.T) {
 		})
 	}
 	p, err := previewOf(t, "x.csv", data, `{`+own+`}`)
-	if err != nil || len(p.Faults) != 1 || p.Faults[0].Code != "LABEL_TOO_LONG" || p.Faults[0].Stage != "preprocessing" || p.Faults[0].Row != 62 || p.Faults[0].Column != "label" || p.Faults[0].Hint == "" {
+	if err != nil || len(p.Faults) != 1 || p.Faults[0].Code != "LABEL_TOO_LONG" || p.Faults[0].Stage != "preprocessing" ||
+		p.Faults[0].Row != 62 || p.Faults[0].Column != "label" || p.Faults[0].Hint == "" {
 		t.Errorf("the preview: %+v, %v", p, err)
 	}
 }
@@ -74,7 +79,8 @@ func TestALabelThatLeavesTooLittleRoomIsRefused(t *testing.T) {
 	}
 	fmt.Fprintf(&b, "an odd lamp,%s\n", words("alpha", 110))
 	f := refusal(t, b.String(), `{`+own+`}`)
-	if f.Code != "LABEL_TOO_LONG" || f.Row != 42 || !strings.Contains(f.Message, "tokens of the model's context of 512 for the prompt, but 40 of 41 samples need more: row 2 (") {
+	if f.Code != "LABEL_TOO_LONG" || f.Row != 42 ||
+		!strings.Contains(f.Message, "tokens of the model's context of 512 for the prompt, but 40 of 41 samples need more: row 2 (") {
 		t.Errorf("%+v", f)
 	}
 }
@@ -85,7 +91,8 @@ func TestATextIsLeftOutIfTheLongestLabelDoesNotFit(t *testing.T) {
 	data := lamps(60) + "the last lamp," + long + "\n" + words("beta", 150) + ",a\n"
 	sum, out, log := run(t, prepare(t, "x.csv", []byte(data), `{`+own+`}`))
 	e, ok := log.Warning("NO_ROOM_FOR_LABEL")
-	if !ok || !strings.Contains(e.Message, "1 sample is left out because the model's context of 512 tokens has no room") || !strings.Contains(e.Message, "row 63 (") || e.Fields["hint"] == "" {
+	if !ok || !strings.Contains(e.Message, "1 sample is left out because the model's context of 512 tokens has no room") ||
+		!strings.Contains(e.Message, "row 63 (") || e.Fields["hint"] == "" {
 		t.Errorf("%+v", e)
 	}
 	if _, ok := log.Warning("SAMPLES_TOO_LONG"); ok {
@@ -126,7 +133,8 @@ func TestTheHintForLongTextsIsPossible(t *testing.T) {
 		{long, `{}`, "EMPTY_SPLIT", "choose a model with a context of at least", "max_length"},
 		{lamps(40), `{"preprocessing":{"max_length":20}}`, "EMPTY_SPLIT", "raise preprocessing.max_length to ", "choose"},
 		{long, `{"preprocessing":{"max_length":20}}`, "EMPTY_SPLIT", "up to the model's context of 512 tokens, or choose", ""},
-		{lamps(40) + long[len("text,label\n"):], `{"preprocessing":{"keep_duplicates":true}}`, "ANSWERS_CUT_OFF", "choose a model with a context of at least", "max_length"},
+		{lamps(40) + long[len("text,label\n"):], `{"preprocessing":{"keep_duplicates":true}}`,
+			"ANSWERS_CUT_OFF", "choose a model with a context of at least", "max_length"},
 	} {
 		f := refusal(t, c.data, c.config)
 		if f.Code != c.code || f.File != "x.csv" || !strings.Contains(f.Hint, c.has) || c.hasNot != "" && strings.Contains(f.Hint, c.hasNot) {
@@ -173,7 +181,8 @@ func TestRowsWithoutATokenToTrainOnAreReported(t *testing.T) {
 	for masked, message := range map[int]string{5: "5 of 25 samples have no token to train on: row 22 (", 20: "20 of 40 samples"} {
 		_, _, err := stagetest.Run(context.Background(), t, preprocessing.Run, in(of(20, masked)))
 		f := contract.AsError(err)
-		if err == nil || f.Code != "NOTHING_TO_LEARN" || f.Class != contract.ClassBadInput || f.File != "x.csv" || f.Row != 22 || !strings.Contains(f.Message, message) || !strings.Contains(f.Hint, "label_column") {
+		if err == nil || f.Code != "NOTHING_TO_LEARN" || f.Class != contract.ClassBadInput || f.File != "x.csv" ||
+			f.Row != 22 || !strings.Contains(f.Message, message) || !strings.Contains(f.Hint, "label_column") {
 			t.Errorf("%d masked: %v", masked, err)
 		}
 	}

@@ -56,7 +56,8 @@ func readModel(dir string, c contract.Config) (*baseModel, error) {
 		return m, nil
 	}
 	if m.template, err = template.Open(dir, c.Template); err != nil {
-		return nil, &contract.Error{Class: contract.ClassConfig, Code: "NO_TEMPLATE", Message: err.Error(), Field: "template", Hint: "set template in the job's config to one of " + strings.Join(template.Names(), ", ")}
+		return nil, &contract.Error{Class: contract.ClassConfig, Code: "NO_TEMPLATE", Message: err.Error(),
+			Field: "template", Hint: "set template in the job's config to one of " + strings.Join(template.Names(), ", ")}
 	}
 	return m, nil
 }

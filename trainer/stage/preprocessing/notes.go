@@ -57,9 +57,11 @@ func (n *notes) announce(emit *contract.Emitter) {
 			"choose a base model whose template supports tools"},
 		reasoningUnused: {"REASONING_UNUSED", "reasoning_content is not learned, because the model's chat template does not write it",
 			"choose a base model whose template supports reasoning, or put the reasoning into the content"},
-		textChanged:       {"MESSAGE_CHANGED", "the model's chat template leaves out or changes messages", "tunemesh dataset preview shows the text that is trained on"},
-		textsDivided:      {"TEXTS_DIVIDED", "texts are longer than the token limit and are divided into several samples", ""},
-		charactersChanged: {"CHARACTERS_CHANGED", "the model's tokenizer changes characters or does not know them", "choose a base model with a byte-level tokenizer"},
+		textChanged: {"MESSAGE_CHANGED", "the model's chat template leaves out or changes messages",
+			"tunemesh dataset preview shows the text that is trained on"},
+		textsDivided: {"TEXTS_DIVIDED", "texts are longer than the token limit and are divided into several samples", ""},
+		charactersChanged: {"CHARACTERS_CHANGED", "the model's tokenizer changes characters or does not know them",
+			"choose a base model with a byte-level tokenizer"},
 	} {
 		if n[k].count == 0 {
 			continue

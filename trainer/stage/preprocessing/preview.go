@@ -159,7 +159,8 @@ func (e *encoder) show(batch []records.Record, most int) (out []contract.Preview
 		if err := e.encode(r, &s, &mask, nil); err != nil {
 			return nil, badExample(e.survey.file, r.Row, err)
 		}
-		p := contract.PreviewSample{Row: r.Row, Split: [splits]string{"train", "validation", "test"}[where], Tokens: len(s.Tokens), LossTokens: s.LossTokens(),
+		p := contract.PreviewSample{Row: r.Row, Split: [splits]string{"train", "validation", "test"}[where],
+			Tokens: len(s.Tokens), LossTokens: s.LossTokens(),
 			IDs: s.Tokens, Loss: s.Loss}
 		why, _ := e.judge(&s)
 		p.CutOff = (why == tooLong || why == noRoom) && !e.divides(r, &s)
@@ -188,15 +189,19 @@ func pieces(segments []template.Segment) (out []contract.PreviewPiece) {
 func (w *writer) preview(src *records.Source, s *survey, shown []contract.PreviewSample) *contract.Preview {
 	sum := &w.summary
 	p := &contract.Preview{
-		File: src.Profile.File, Columns: src.Profile.Names(), Format: src.Profile.Format.String(), Task: sum.Task, TaskWhy: src.Profile.TaskWhy, InputColumn: sum.InputColumn, LabelColumn: sum.LabelColumn, ContextColumn: src.Profile.Roles.Context.Column, SplitColumn: src.Profile.Roles.Split.Column,
+		File: src.Profile.File, Columns: src.Profile.Names(), Format: src.Profile.Format.String(), Task: sum.Task, TaskWhy: src.Profile.TaskWhy,
+		InputColumn: sum.InputColumn, LabelColumn: sum.LabelColumn,
+		ContextColumn: src.Profile.Roles.Context.Column, SplitColumn: src.Profile.Roles.Split.Column,
 		Template: sum.Template, Instruction: sum.Instruction, Labels: sum.Labels, TokenLimit: sum.TokenLimit,
-		Rows: sum.Rows, Samples: sum.Train + sum.Validation + sum.Test, Dropped: sum.Dropped, Tokens: sum.TotalTokens, LossTokens: sum.LossTokens, MaxTokens: sum.MaxTokens,
+		Rows: sum.Rows, Samples: sum.Train + sum.Validation + sum.Test, Dropped: sum.Dropped,
+		Tokens: sum.TotalTokens, LossTokens: sum.LossTokens, MaxTokens: sum.MaxTokens,
 		CutOff: sum.Dropped[sample.DroppedTooLong], NothingLearned: sum.Dropped[sample.DroppedNoLoss], Shown: shown,
 	}
 	for _, d := range w.left[tooLong].first {
 		p.Longest = append(p.Longest, contract.PreviewLength{Row: d.row, Tokens: d.tokens})
 	}
-	for _, r := range []profile.Role{src.Profile.Roles.System, src.Profile.Roles.History, src.Profile.Roles.Tools, src.Profile.Roles.Rejected, src.Profile.Roles.Judgment} {
+	for _, r := range []profile.Role{src.Profile.Roles.System, src.Profile.Roles.History,
+		src.Profile.Roles.Tools, src.Profile.Roles.Rejected, src.Profile.Roles.Judgment} {
 		if r.Column != "" {
 			p.ChatColumns = append(p.ChatColumns, r.Column)
 		}

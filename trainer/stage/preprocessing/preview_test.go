@@ -17,7 +17,8 @@ import (
 func modelDir(t *testing.T, name, data string) string {
 	t.Helper()
 	dir := t.TempDir()
-	for n, text := range map[string]string{name: data, "tokenizer.json": string(tokenizerJSON()), "config.json": `{"max_position_embeddings":512}`, "tokenizer_config.json": `{"eos_token":"<|im_end|>"}`} {
+	for n, text := range map[string]string{name: data, "tokenizer.json": string(tokenizerJSON()),
+		"config.json": `{"max_position_embeddings":512}`, "tokenizer_config.json": `{"eos_token":"<|im_end|>"}`} {
 		if err := os.WriteFile(filepath.Join(dir, n), []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -28,7 +29,8 @@ func modelDir(t *testing.T, name, data string) string {
 func previewOf(t *testing.T, name, data, config string) (*contract.Preview, error) {
 	t.Helper()
 	dir := modelDir(t, name, data)
-	return preprocessing.MakePreview(context.Background(), preprocessing.PreviewOptions{File: filepath.Join(dir, name), ModelDir: dir, Config: json.RawMessage(config), Samples: 3})
+	return preprocessing.MakePreview(context.Background(),
+		preprocessing.PreviewOptions{File: filepath.Join(dir, name), ModelDir: dir, Config: json.RawMessage(config), Samples: 3})
 }
 
 // The preview has the same tokens, loss ranges and counts as the stage's output.
@@ -39,7 +41,8 @@ func TestThePreviewIsWhatTheStageWrites(t *testing.T) {
 		t.Fatal(err)
 	}
 	sum, out, _ := run(t, prepare(t, "x.csv", []byte(data), `{}`))
-	if p.Samples != sum.Train+sum.Validation+sum.Test || p.Tokens != sum.TotalTokens || p.LossTokens != sum.LossTokens || p.CutOff != 1 || len(p.Faults) != 0 ||
+	if p.Samples != sum.Train+sum.Validation+sum.Test || p.Tokens != sum.TotalTokens ||
+		p.LossTokens != sum.LossTokens || p.CutOff != 1 || len(p.Faults) != 0 ||
 		p.Template != sum.Template || p.TokenLimit != 512 || p.Task != "classification" || p.LabelColumn != sum.LabelColumn {
 		t.Errorf("%+v\n%+v", p, sum)
 	}
@@ -63,7 +66,8 @@ func TestThePreviewIsWhatTheStageWrites(t *testing.T) {
 				learned += piece.Text
 			}
 		}
-		if s.Tokens != len(w.Tokens) || s.LossTokens != w.LossTokens() || text != parseTokenizer(t).Decode(w.Tokens, false) || learned != w.Target+"<|im_end|>" || s.Split == "" {
+		if s.Tokens != len(w.Tokens) || s.LossTokens != w.LossTokens() ||
+			text != parseTokenizer(t).Decode(w.Tokens, false) || learned != w.Target+"<|im_end|>" || s.Split == "" {
 			t.Errorf("row %d: %+v, written %+v", s.Row, s, w)
 		}
 	}
@@ -89,7 +93,8 @@ func TestThePreviewSaysWhatValidationWouldSay(t *testing.T) {
 	if err != nil || len(p.Faults) != 1 || len(p.Shown) != 3 {
 		t.Fatalf("%+v, %v", p, err)
 	}
-	if f := p.Faults[0]; f.Stage != "validation" || f.Code != "ONE_CLASS" || f.Row != 2 || f.Column != "label" || !strings.Contains(f.Message, `"a"`) || f.Hint == "" {
+	if f := p.Faults[0]; f.Stage != "validation" || f.Code != "ONE_CLASS" || f.Row != 2 ||
+		f.Column != "label" || !strings.Contains(f.Message, `"a"`) || f.Hint == "" {
 		t.Errorf("%+v", f)
 	}
 	if !strings.Contains(strings.Join(p.Warnings, "; "), "1 row is a duplicate (") {

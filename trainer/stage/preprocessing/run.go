@@ -95,7 +95,8 @@ func tokenLimit(c contract.Config, m *baseModel) (int, error) {
 	case limit == 0:
 		return m.context, nil
 	case m.context > 0 && limit > m.context:
-		return 0, &contract.Error{Class: contract.ClassConfig, Code: "INVALID_CONFIG", Field: "preprocessing.max_length", Message: fmt.Sprintf("is %d, but the model's context has %d tokens", limit, m.context)}
+		return 0, &contract.Error{Class: contract.ClassConfig, Code: "INVALID_CONFIG", Field: "preprocessing.max_length",
+			Message: fmt.Sprintf("is %d, but the model's context has %d tokens", limit, m.context)}
 	}
 	return limit, nil
 }

@@ -84,8 +84,10 @@ func run(t testing.TB, in contract.Input) (sample.Summary, splits, stagetest.Log
 		}
 	}
 	sum := r.Output[sample.OutputKey].(sample.Summary)
-	if int64(len(out[sample.TrainFile])) != sum.Train || int64(len(out[sample.ValidationFile])) != sum.Validation || int64(len(out[sample.TestFile])) != sum.Test {
-		t.Errorf("the files hold %d, %d and %d samples, the summary says %+v", len(out[sample.TrainFile]), len(out[sample.ValidationFile]), len(out[sample.TestFile]), sum)
+	if int64(len(out[sample.TrainFile])) != sum.Train ||
+		int64(len(out[sample.ValidationFile])) != sum.Validation || int64(len(out[sample.TestFile])) != sum.Test {
+		t.Errorf("the files hold %d, %d and %d samples, the summary says %+v",
+			len(out[sample.TrainFile]), len(out[sample.ValidationFile]), len(out[sample.TestFile]), sum)
 	}
 	all := sum.Train + sum.Validation + sum.Test - sum.Parts
 	for _, n := range sum.Dropped {
@@ -116,10 +118,12 @@ func TestTheSupportTicketsBecomeSamples(t *testing.T) {
 	if share := float64(sum.Validation) / float64(kept); share < 0.045 || share > 0.055 {
 		t.Errorf("%.3f of the samples are for validation, want 0.05", share)
 	}
-	if sum.Dropped[sample.DroppedMissing] < 20 || sum.Dropped[sample.DroppedDuplicate] < 40 || sum.Redacted["email"] < 20 || sum.Redacted["phone"] < 20 || sum.Relabels < 20 {
+	if sum.Dropped[sample.DroppedMissing] < 20 || sum.Dropped[sample.DroppedDuplicate] < 40 ||
+		sum.Redacted["email"] < 20 || sum.Redacted["phone"] < 20 || sum.Relabels < 20 {
 		t.Errorf("too little dirt was found: %+v", sum)
 	}
-	if sum.Template != "chatml" || sum.TokenLimit != 512 || len(sum.TokenizerSHA256) != 64 || !strings.Contains(sum.Instruction, "feature request") {
+	if sum.Template != "chatml" || sum.TokenLimit != 512 || len(sum.TokenizerSHA256) != 64 ||
+		!strings.Contains(sum.Instruction, "feature request") {
 		t.Errorf("%+v", sum)
 	}
 	t.Logf("longest sample %d tokens, mean %.1f", sum.MaxTokens, float64(sum.TotalTokens)/float64(kept))
@@ -145,10 +149,12 @@ func TestTheSupportTicketsBecomeSamples(t *testing.T) {
 				t.Errorf("row %d is in %s and %s", s.Row, side, name)
 			}
 			sides[clean.Fold(s.Input)] = name
-			if prompt := tok.Decode(s.Tokens[:s.PromptTokens], false); !strings.Contains(prompt, s.Input) || !strings.HasSuffix(prompt, "<|im_start|>assistant\n") {
+			if prompt := tok.Decode(s.Tokens[:s.PromptTokens], false); !strings.Contains(prompt, s.Input) ||
+				!strings.HasSuffix(prompt, "<|im_start|>assistant\n") {
 				t.Fatalf("row %d: prompt %q", s.Row, prompt)
 			}
-			if len(s.Loss) != 1 || s.Loss[0][0] != s.PromptTokens || tok.Decode(s.Tokens[s.Loss[0][0]:s.Loss[0][1]], false) != s.Target+"<|im_end|>" {
+			if len(s.Loss) != 1 || s.Loss[0][0] != s.PromptTokens ||
+				tok.Decode(s.Tokens[s.Loss[0][0]:s.Loss[0][1]], false) != s.Target+"<|im_end|>" {
 				t.Fatalf("row %d learns %v of %q", s.Row, s.Loss, tok.Decode(s.Tokens, false))
 			}
 		}
@@ -332,7 +338,8 @@ func TestEveryClassIsInEverySplitWhereItCanBe(t *testing.T) {
 			fmt.Fprintf(&data, "the %s lamp number %d,%s\n", label, i, label)
 		}
 	}
-	for _, config := range []string{`{}`, `{"preprocessing":{"test_fraction":0.01,"validation_fraction":0.01}}`, `{"preprocessing":{"test_fraction":0.5,"validation_fraction":0.4}}`} {
+	for _, config := range []string{`{}`, `{"preprocessing":{"test_fraction":0.01,"validation_fraction":0.01}}`,
+		`{"preprocessing":{"test_fraction":0.5,"validation_fraction":0.4}}`} {
 		_, out, _ := run(t, prepare(t, "x.csv", []byte(data.String()), config))
 		count := map[string]map[string]int{}
 		for name, samples := range out {
@@ -342,7 +349,8 @@ func TestEveryClassIsInEverySplitWhereItCanBe(t *testing.T) {
 			}
 		}
 		for label, n := range rows {
-			if count[sample.TrainFile][label] == 0 || n >= 2 && count[sample.TestFile][label] == 0 || n >= 4 && count[sample.ValidationFile][label] == 0 {
+			if count[sample.TrainFile][label] == 0 || n >= 2 && count[sample.TestFile][label] == 0 ||
+				n >= 4 && count[sample.ValidationFile][label] == 0 {
 				t.Errorf("%s: of %d rows of class %q, %d are for training, %d for validation, %d for testing", config, n, label,
 					count[sample.TrainFile][label], count[sample.ValidationFile][label], count[sample.TestFile][label])
 			}
@@ -365,27 +373,32 @@ func TestSamplesThatAreTooLongAreLeftOutWithAWarning(t *testing.T) {
 		}
 	}
 	// More than a tenth of them is an error that names the first row.
-	in := prepare(t, "x.csv", []byte(lamps(40)+strings.Repeat(strings.Repeat("very long ", 400)+",a\n"+strings.Repeat("quite long ", 401)+",b\n", 5)),
+	in := prepare(t, "x.csv",
+		[]byte(lamps(40)+strings.Repeat(strings.Repeat("very long ", 400)+",a\n"+strings.Repeat("quite long ", 401)+",b\n", 5)),
 		`{"preprocessing":{"keep_duplicates":true}}`)
 	_, _, err := stagetest.Run(context.Background(), t, preprocessing.Run, in)
-	if f := contract.AsError(err); f.Code != "ANSWERS_CUT_OFF" || f.Class != contract.ClassBadInput || f.Row != 42 || f.File != "x.csv" || !strings.Contains(f.Message, "10 of 50 samples") {
+	if f := contract.AsError(err); f.Code != "ANSWERS_CUT_OFF" || f.Class != contract.ClassBadInput ||
+		f.Row != 42 || f.File != "x.csv" || !strings.Contains(f.Message, "10 of 50 samples") {
 		t.Errorf("a fifth too long: %v", err)
 	}
 	in = prepare(t, "x.csv", []byte(data), `{"preprocessing":{"max_length":20}}`)
 	_, _, err = stagetest.Run(context.Background(), t, preprocessing.Run, in)
-	if f := contract.AsError(err); f.Code != "EMPTY_SPLIT" || f.Class != contract.ClassBadInput || !strings.Contains(f.Message, "41 are longer than 20 tokens") {
+	if f := contract.AsError(err); f.Code != "EMPTY_SPLIT" || f.Class != contract.ClassBadInput ||
+		!strings.Contains(f.Message, "41 are longer than 20 tokens") {
 		t.Errorf("all too long: %v", err)
 	}
 	in = prepare(t, "x.csv", []byte(data), `{"preprocessing":{"max_length":1024}}`)
 	_, _, err = stagetest.Run(context.Background(), t, preprocessing.Run, in)
-	if f := contract.AsError(err); f.Class != contract.ClassConfig || f.Field != "preprocessing.max_length" || !strings.Contains(f.Message, "512") {
+	if f := contract.AsError(err); f.Class != contract.ClassConfig ||
+		f.Field != "preprocessing.max_length" || !strings.Contains(f.Message, "512") {
 		t.Errorf("longer than the context: %v", err)
 	}
 }
 
 // A chat that does not end with an answer is an error before the training, with the row.
 func TestAChatWithoutAnAnswerIsRefused(t *testing.T) {
-	data := strings.Repeat(`{"messages":[{"role":"user","content":"q"},{"role":"assistant","content":"a"}]}`+"\n", 12) + `{"messages":[{"role":"user","content":"q"}]}` + "\n"
+	data := strings.Repeat(`{"messages":[{"role":"user","content":"q"},{"role":"assistant","content":"a"}]}`+"\n", 12) +
+		`{"messages":[{"role":"user","content":"q"}]}` + "\n"
 	_, _, err := stagetest.Run(context.Background(), t, preprocessing.Run, prepare(t, "x.jsonl", []byte(data), `{"task":"chat"}`))
 	if f := contract.AsError(err); f.Code != "BAD_MESSAGES" || f.Row != 13 || f.Class != contract.ClassBadInput {
 		t.Errorf("%v", err)
@@ -404,7 +417,8 @@ func TestTheModelsOwnTemplateIsUsed(t *testing.T) {
 	tok := parseTokenizer(t)
 	s := out[sample.TrainFile][0]
 	text := tok.Decode(s.Tokens, false)
-	if !strings.HasPrefix(text, "<|im_start|>user:Classify the text.") || !strings.HasSuffix(text, "<|im_start|>assistant:"+s.Target+"<|im_end|>") {
+	if !strings.HasPrefix(text, "<|im_start|>user:Classify the text.") ||
+		!strings.HasSuffix(text, "<|im_start|>assistant:"+s.Target+"<|im_end|>") {
 		t.Errorf("%q", text)
 	}
 	if learnt := tok.Decode(s.Tokens[s.Loss[0][0]:s.Loss[0][1]], false); len(s.Loss) != 1 || learnt != s.Target+"<|im_end|>" {
@@ -446,23 +460,29 @@ func TestEachTaskHasItsOwnPrompt(t *testing.T) {
 	for _, c := range []struct{ name, data, config, prompt, learnt string }{
 		{"qa", line(`{"context":"Lamp %d is round.","question":"What is lamp %d like, please?","answer":"It is round, lamp %d."}`), `{"task":"qa"}`,
 			"<|im_start|>user\nAnswer the question from the context.\n\nContext: Lamp 0 is round.\n\nQuestion: What is lamp 0 like, please?<|im_end|>\n<|im_start|>assistant\n", "It is round, lamp 0.<|im_end|>"},
-		{"qa, own instruction", line(`{"question":"What is lamp %d like, please?","answer":"It is round, lamp %d."}`), `{"task":"qa","instruction":"Be brief."}`,
+		{"qa, own instruction", line(`{"question":"What is lamp %d like, please?","answer":"It is round, lamp %d."}`),
+			`{"task":"qa","instruction":"Be brief."}`,
 			"<|im_start|>user\nBe brief.\n\nQuestion: What is lamp 0 like, please?<|im_end|>\n<|im_start|>assistant\n", "It is round, lamp 0.<|im_end|>"},
 		{"summarization", line(`{"article":"A long text on lamp %d and how it came to be round.","summary":"Lamp %d is round."}`), `{"task":"summarization"}`,
 			"<|im_start|>user\nSummarize the text.\n\nText: A long text on lamp 0 and how it came to be round.<|im_end|>\n<|im_start|>assistant\n", "Lamp 0 is round.<|im_end|>"},
 		{"extraction of an object", line(`{"text":"Please send lamp %d to the house in the wood.","output":{"to": ["house", "wood"], "lamp": %d}}`), `{"task":"extraction"}`,
 			"<|im_start|>user\nExtract the information from the text. Answer with JSON and nothing else.\n\nText: Please send lamp 0 to the house in the wood.<|im_end|>\n<|im_start|>assistant\n", `{"to": ["house", "wood"], "lamp": 0}<|im_end|>`},
-		{"extraction into a named column", line(`{"text":"Please send lamp %d to the house in the wood.","mine":[{"lamp": %d}]}`), `{"task":"extraction","label_column":"mine"}`,
+		{"extraction into a named column", line(`{"text":"Please send lamp %d to the house in the wood.","mine":[{"lamp": %d}]}`),
+			`{"task":"extraction","label_column":"mine"}`,
 			"<|im_start|>user\nExtract the information from the text. Answer with JSON and nothing else.\n\nText: Please send lamp 0 to the house in the wood.<|im_end|>\n<|im_start|>assistant\n", `[{"lamp": 0}]<|im_end|>`},
 		{"extraction", line(`{"text":"Please send lamp %d to the house in the wood.","json":"{\"lamp\":%d}"}`), `{"task":"extraction"}`,
 			"<|im_start|>user\nExtract the information from the text. Answer with JSON and nothing else.\n\nText: Please send lamp 0 to the house in the wood.<|im_end|>\n<|im_start|>assistant\n", `{"lamp":0}<|im_end|>`},
-		{"completion", line(`{"prompt":"Once there was lamp %d,","completion":" and it was round."}`), `{"task":"completion"}`, "Once there was lamp 0,", " and it was round.<|im_end|>"},
-		{"text alone", line(`{"text":"Once there was lamp %d, and it was round."}`), `{"task":"completion"}`, "", "Once there was lamp 0, and it was round.<|im_end|>"},
-		{"alpaca template", line(`{"text":"lamp %d is broken, it does not turn on","label":"a"}`) + line(`{"text":"where is lamp %d, it has not been sent","label":"b"}`), `{"template":"zephyr","instruction":"Sort."}`,
+		{"completion", line(`{"prompt":"Once there was lamp %d,","completion":" and it was round."}`),
+			`{"task":"completion"}`, "Once there was lamp 0,", " and it was round.<|im_end|>"},
+		{"text alone", line(`{"text":"Once there was lamp %d, and it was round."}`),
+			`{"task":"completion"}`, "", "Once there was lamp 0, and it was round.<|im_end|>"},
+		{"alpaca template", line(`{"text":"lamp %d is broken, it does not turn on","label":"a"}`) +
+			line(`{"text":"where is lamp %d, it has not been sent","label":"b"}`), `{"template":"zephyr","instruction":"Sort."}`,
 			"<|user|>\nSort.\n\nText: lamp 0 is broken, it does not turn on<|im_end|>\n<|assistant|>\n", "a<|im_end|>"},
 		{"conversation", line(`{"messages":[{"role":"system","content":"Be kind."},{"from":"human","value":"Hi %d"},{"role":"assistant","content":"Hello."},{"role":"user","content":"Bye %d"},{"role":"assistant","content":"See you."}]}`), `{"task":"chat"}`,
 			"<|im_start|>system\nBe kind.<|im_end|>\n<|im_start|>user\nHi 0<|im_end|>\n<|im_start|>assistant\nHello.<|im_end|>\n<|im_start|>user\nBye 0<|im_end|>\n<|im_start|>assistant\n", "See you.<|im_end|>"},
-		{"chat with a system message of its own", line(`{"instruction":"Name the form of lamp %d.","input":"The lamp is round.","output":"Round, as you say."}`), `{"task":"chat","instruction":"Be kind."}`,
+		{"chat with a system message of its own", line(`{"instruction":"Name the form of lamp %d.","input":"The lamp is round.","output":"Round, as you say."}`),
+			`{"task":"chat","instruction":"Be kind."}`,
 			"<|im_start|>system\nBe kind.<|im_end|>\n<|im_start|>user\nName the form of lamp 0.\n\nThe lamp is round.<|im_end|>\n<|im_start|>assistant\n", "Round, as you say.<|im_end|>"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -595,7 +615,8 @@ func TestTheSummarySurvivesJSON(t *testing.T) {
 	}
 	next := stagetest.Next(t, in, r, "training")
 	var sum sample.Summary
-	if err := next.Previous(sample.OutputKey, &sum); err != nil || !slices.Equal(sum.Labels, []string{"a", "b"}) || sum.Task != "classification" {
+	if err := next.Previous(sample.OutputKey, &sum); err != nil ||
+		!slices.Equal(sum.Labels, []string{"a", "b"}) || sum.Task != "classification" {
 		t.Errorf("%+v, %v", sum, err)
 	}
 	if raw, _ := json.Marshal(sum); !strings.Contains(string(raw), `"max_tokens"`) {

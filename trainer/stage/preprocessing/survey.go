@@ -66,18 +66,20 @@ type talk struct {
 type cut struct{ test, validation uint64 }
 
 func newSurvey(c contract.Config) *survey {
-	return &survey{config: c, classes: records.Classes{Exact: c.Preprocessing.ExactLabels}, seen: map[clean.Sum]struct{}{}, class: map[clean.Sum]int32{}, given: map[clean.Sum]fate{}, dropped: map[string]int64{}}
+	return &survey{config: c, classes: records.Classes{Exact: c.Preprocessing.ExactLabels},
+		seen: map[clean.Sum]struct{}{}, class: map[clean.Sum]int32{}, given: map[clean.Sum]fate{}, dropped: map[string]int64{}}
 }
 
 // run runs the first pass. It calls at with the number of rows done.
 func (s *survey) run(ctx context.Context, src *records.Source, at func(int64)) error {
-	err := records.Map(ctx, src, func(batch []records.Record) ([]records.Record, error) { return batch, nil }, func(batch []records.Record) error {
-		for i := range batch {
-			s.add(&batch[i])
-		}
-		at(s.rows)
-		return nil
-	})
+	err := records.Map(ctx, src, func(batch []records.Record) ([]records.Record, error) { return batch, nil },
+		func(batch []records.Record) error {
+			for i := range batch {
+				s.add(&batch[i])
+			}
+			at(s.rows)
+			return nil
+		})
 	if err != nil {
 		return err
 	}
@@ -111,7 +113,9 @@ func (s *survey) add(r *records.Record) {
 		}
 	}
 	s.kept.set(r.Index)
-	s.tools = s.tools || r.Tools != "" || slices.ContainsFunc(slices.Concat(r.Messages, r.Rejected), func(m records.Message) bool { return m.ToolCalls != "" || m.Role == template.RoleTool })
+	s.tools = s.tools || r.Tools != "" || slices.ContainsFunc(slices.Concat(r.Messages, r.Rejected), func(m records.Message) bool {
+		return m.ToolCalls != "" || m.Role == template.RoleTool
+	})
 	s.pii.Add(r.PII)
 }
 
@@ -199,10 +203,14 @@ func (s *survey) divide() error {
 		bytes += len(name)
 	}
 	if bytes > maxLabelBytes {
-		return &contract.Error{Class: contract.ClassBadInput, Code: "LABELS_TOO_LARGE", Message: fmt.Sprintf("the %d labels have %d bytes in total; the maximum is %d", len(s.names), bytes, maxLabelBytes), Hint: "set label_column to the column with the labels, or choose another task"}
+		return &contract.Error{Class: contract.ClassBadInput, Code: "LABELS_TOO_LARGE",
+			Message: fmt.Sprintf("the %d labels have %d bytes in total; the maximum is %d", len(s.names), bytes, maxLabelBytes),
+			Hint:    "set label_column to the column with the labels, or choose another task"}
 	}
 	if len(order) == 0 {
-		return &contract.Error{Class: contract.ClassBadInput, Code: "NO_USABLE_ROWS", Message: fmt.Sprintf("none of %d rows has both input and target", s.rows), File: s.file, Hint: "fill in the columns, or choose other columns (text_column, label_column)"}
+		return &contract.Error{Class: contract.ClassBadInput, Code: "NO_USABLE_ROWS",
+			Message: fmt.Sprintf("none of %d rows has both input and target", s.rows), File: s.file,
+			Hint: "fill in the columns, or choose other columns (text_column, label_column)"}
 	}
 	return nil
 }

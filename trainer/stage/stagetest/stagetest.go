@@ -63,7 +63,8 @@ func AddFile(t testing.TB, in *contract.Input, stage, name string, data []byte) 
 		t.Fatal(err)
 	}
 	sum := sha256.Sum256(data)
-	in.Inputs = append(in.Inputs, contract.File{Stage: stage, Name: name, Path: path, Size: int64(len(data)), SHA256: hex.EncodeToString(sum[:])})
+	in.Inputs = append(in.Inputs,
+		contract.File{Stage: stage, Name: name, Path: path, Size: int64(len(data)), SHA256: hex.EncodeToString(sum[:])})
 }
 
 // Next returns the input of the stage that follows one with the given input and result. It

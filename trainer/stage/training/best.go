@@ -34,7 +34,8 @@ func (t *trainer) recordLoss(loss float64) (best bool) {
 	if c.Patience > 0 && s.Worse >= c.Patience {
 		s.Stopped = true
 		t.emit.Info(fmt.Sprintf("training stops early at step %d of %d: in %d evaluations the validation loss has not improved on %.4f by more than %g", s.Step, t.total, s.Worse, *s.Reference, c.MinDelta),
-			map[string]any{"step": s.Step, "evaluations": s.Worse, "reference": *s.Reference, "eval_loss": loss, "field": "training.early_stopping_patience"})
+			map[string]any{"step": s.Step, "evaluations": s.Worse, "reference": *s.Reference,
+				"eval_loss": loss, "field": "training.early_stopping_patience"})
 	}
 	return best
 }
@@ -48,7 +49,8 @@ func (t *trainer) loadBest() (step int, err error) {
 	}
 	state, err := t.store.check(best.Checkpoint, t.fingerprint)
 	if err != nil {
-		t.emit.Warn("BEST_CHECKPOINT_MISSING", fmt.Sprintf("cannot load the best weights (step %d), so the last ones (step %d) are exported: checkpoint %s: %v", best.Step, last, best.Checkpoint, err), nil)
+		t.emit.Warn("BEST_CHECKPOINT_MISSING",
+			fmt.Sprintf("cannot load the best weights (step %d), so the last ones (step %d) are exported: checkpoint %s: %v", best.Step, last, best.Checkpoint, err), nil)
 		return last, nil
 	}
 	if err := t.engine.LoadState(filepath.Join(t.store.Dir, best.Checkpoint), state.OptimStep); err != nil {

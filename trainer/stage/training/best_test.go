@@ -51,7 +51,8 @@ func overfitting(t *testing.T, settings string) contract.Input {
 func TestTheBestWeightsAreExported(t *testing.T) {
 	in := overfitting(t, "")
 	s, log := trained(t, in)
-	if !(s.BestEvalLoss < s.FinalEvalLoss) || s.ExportedStep != s.BestStep || s.BestStep >= s.Steps || !said(log, fmt.Sprintf("exporting the weights of step %d,", s.BestStep)) {
+	if !(s.BestEvalLoss < s.FinalEvalLoss) || s.ExportedStep != s.BestStep || s.BestStep >= s.Steps ||
+		!said(log, fmt.Sprintf("exporting the weights of step %d,", s.BestStep)) {
 		t.Fatalf("best %.3f at step %d, last %.3f at step %d, exported %d", s.BestEvalLoss, s.BestStep, s.FinalEvalLoss, s.Steps, s.ExportedStep)
 	}
 	kept, err := os.ReadFile(filepath.Join(in.CheckpointDir, fmt.Sprintf("epoch_%d", s.BestStep/2), adapter.WeightsName))
@@ -72,7 +73,8 @@ func TestTheBestWeightsAreExported(t *testing.T) {
 
 // The best checkpoint is kept even if it lies between two epochs.
 func TestTheBestOfManyEvaluationsIsKept(t *testing.T) {
-	in := jobWith(t, strings.Replace(fmt.Sprintf(overfits, `"evaluations_per_epoch":4,"checkpoint_steps":1,`), `"epochs":30`, `"epochs":6`, 1), tinyShape(), samples(60, 1), samples(20, 9))
+	in := jobWith(t, strings.Replace(fmt.Sprintf(overfits, `"evaluations_per_epoch":4,"checkpoint_steps":1,`),
+		`"epochs":30`, `"epochs":6`, 1), tinyShape(), samples(60, 1), samples(20, 9))
 	s, log := trained(t, in)
 	if s.ExportedStep != s.BestStep {
 		t.Errorf("step %d was exported, the best is %d", s.ExportedStep, s.BestStep)
@@ -138,7 +140,8 @@ func TestAnExplodingLossWarnsOrStops(t *testing.T) {
 		t.Fatalf("%v", err)
 	}
 	name, _ := stopped.Figures["checkpoint"].(string)
-	if _, err := os.Stat(filepath.Join(in.CheckpointDir, name, "checksums.json")); err != nil || name == "" || !strings.Contains(stopped.Message, name) {
+	if _, err := os.Stat(filepath.Join(in.CheckpointDir, name, "checksums.json")); err != nil ||
+		name == "" || !strings.Contains(stopped.Message, name) {
 		t.Errorf("the last good checkpoint: %q, %v", name, err)
 	}
 	flat := jobWith(t, `{"model":"tiny","export":{"skip_merged":true},"training":{"epochs":3,"batch_size":5,"gradient_accumulation":1,"learning_rate":1e-9,"warmup_ratio":0}}`, tinyShape(), samples(200, 1), samples(8, 2))

@@ -39,7 +39,8 @@ func (t *trainer) loadInitAdapter(in contract.Input) error {
 	}
 	document, err := os.ReadFile(filepath.Join(dir, adapter.ConfigName))
 	if err != nil {
-		return adapterError("INIT_ADAPTER_MISSING", fmt.Sprintf("%s has no adapter: %v", name, err), "a folder in PEFT layout contains adapter_config.json and adapter_model.safetensors")
+		return adapterError("INIT_ADAPTER_MISSING", fmt.Sprintf("%s has no adapter: %v", name, err),
+			"a folder in PEFT layout contains adapter_config.json and adapter_model.safetensors")
 	}
 	chosen, settings, err := plan.Continue(t.config, document)
 	if err != nil {
@@ -70,7 +71,8 @@ func (t *trainer) loadInitAdapter(in contract.Input) error {
 		name = filepath.Base(filepath.Clean(name)) // the full path means nothing on other nodes
 	}
 	t.config.Training, t.initial = chosen, tensors
-	t.continued = &Continued{From: name, SHA256: sum.SHA256, Rank: chosen.Rank, Alpha: chosen.Alpha, RSLoRA: chosen.RSLoRA, TargetModules: chosen.TargetModules}
+	t.continued = &Continued{From: name, SHA256: sum.SHA256, Rank: chosen.Rank,
+		Alpha: chosen.Alpha, RSLoRA: chosen.RSLoRA, TargetModules: chosen.TargetModules}
 	for _, s := range settings {
 		t.announce(plan.Setting{Field: s.Field, Value: s.Value, Reason: s.Reason}, nil)
 	}
@@ -87,8 +89,9 @@ func adapterFolder(in contract.Input, name string) (dir string, ofJob bool, err 
 	if st, err := os.Stat(name); err == nil && st.IsDir() {
 		return name, false, nil
 	}
-	return "", false, adapterError("INIT_ADAPTER_MISSING", fmt.Sprintf("there is no adapter of %s in the stage's inputs, and no folder of that name", name),
-		"set training.init_adapter to the id of a job that trained an adapter, or, for a stage started by hand, to a folder in PEFT layout")
+	return "", false,
+		adapterError("INIT_ADAPTER_MISSING", fmt.Sprintf("there is no adapter of %s in the stage's inputs, and no folder of that name", name),
+			"set training.init_adapter to the id of a job that trained an adapter, or, for a stage started by hand, to a folder in PEFT layout")
 }
 
 // sameBase compares the adapter's base model with the job's. An adapter made by Tunemesh has
@@ -99,13 +102,16 @@ func (t *trainer) sameBase(in contract.Input, a adapter.Config, ofJob bool) erro
 	was, is := a.Origin.BaseSHA256, baseSHA256(in)
 	switch {
 	case was != "" && is != "" && was != is:
-		return adapterError("ADAPTER_BASE_DIFFERS", fmt.Sprintf("the adapter was trained on the weights %.12s of the model %s, but this job has the weights %.12s of the model %s", was, a.BaseModel, is, t.config.Model), hint)
+		return adapterError("ADAPTER_BASE_DIFFERS",
+			fmt.Sprintf("the adapter was trained on the weights %.12s of the model %s, but this job has the weights %.12s of the model %s", was, a.BaseModel, is, t.config.Model), hint)
 	case was != "" && is != "" || a.BaseModel == t.config.Model:
 		return nil
 	case ofJob:
-		return adapterError("ADAPTER_BASE_DIFFERS", fmt.Sprintf("the adapter was trained on the model %s, but this job has the model %s", a.BaseModel, t.config.Model), hint)
+		return adapterError("ADAPTER_BASE_DIFFERS",
+			fmt.Sprintf("the adapter was trained on the model %s, but this job has the model %s", a.BaseModel, t.config.Model), hint)
 	}
-	t.emit.Warn("ADAPTER_BASE_UNKNOWN", fmt.Sprintf("cannot check that the adapter was trained on this base model: the adapter names it %q, the job %q, and only the shapes match", a.BaseModel, t.config.Model), nil)
+	t.emit.Warn("ADAPTER_BASE_UNKNOWN",
+		fmt.Sprintf("cannot check that the adapter was trained on this base model: the adapter names it %q, the job %q, and only the shapes match", a.BaseModel, t.config.Model), nil)
 	return nil
 }
 

@@ -68,7 +68,8 @@ func TestTrainingContinuesFromAnAdapter(t *testing.T) {
 		t.Errorf("the loss did not fall: %v -> %v", s.FirstEvalLoss, s.FinalEvalLoss)
 	}
 	c := s.Continued
-	if c == nil || c.From != earlier || c.Rank != 3 || c.Alpha != 5 || !c.RSLoRA || !slices.Equal(c.TargetModules, []string{"q_proj", "v_proj"}) {
+	if c == nil || c.From != earlier || c.Rank != 3 || c.Alpha != 5 ||
+		!c.RSLoRA || !slices.Equal(c.TargetModules, []string{"q_proj", "v_proj"}) {
 		t.Fatalf("continued %+v", c)
 	}
 	if !said(log, "training.rank is 3: from the initial adapter") || !said(log, "continuing from the adapter of "+earlier) {
@@ -82,7 +83,8 @@ func TestTrainingContinuesFromAnAdapter(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if config.Origin.Continues != earlier || config.Origin.ContinuesSHA256 != c.SHA256 || config.Origin.BaseSHA256 == "" || config.Origin.BaseSHA256 != before.Origin.BaseSHA256 || before.Origin.Continues != "" {
+	if config.Origin.Continues != earlier || config.Origin.ContinuesSHA256 != c.SHA256 || config.Origin.BaseSHA256 == "" ||
+		config.Origin.BaseSHA256 != before.Origin.BaseSHA256 || before.Origin.Continues != "" {
 		t.Errorf("the adapter comes from %+v, the one before from %+v", config.Origin, before.Origin)
 	}
 	if config.Rank != 3 || config.Alpha != 5 || !config.UseRSLoRA {
@@ -126,11 +128,13 @@ func TestAnAdapterWithOtherSettingsIsRefusedWithBothValues(t *testing.T) {
 		field    string
 		words    []string
 	}{
-		"rank":           {settings: `"rank":8,`, code: "ADAPTER_MISMATCH", field: "training.rank", words: []string{"is 8", "with 3"}},
-		"alpha":          {settings: `"alpha":16,`, code: "ADAPTER_MISMATCH", field: "training.alpha", words: []string{"is 16", "with 5"}},
-		"rslora":         {settings: `"use_rslora":false,`, code: "ADAPTER_MISMATCH", field: "training.use_rslora", words: []string{"is false", "with true"}},
-		"target modules": {settings: `"target_modules":["all-linear"],`, code: "ADAPTER_MISMATCH", field: "training.target_modules", words: []string{"is all-linear", "with q_proj,v_proj"}},
-		"full":           {settings: `"method":"full",`, code: "INVALID_CONFIG", field: "training.init_adapter", words: []string{"method full"}},
+		"rank":  {settings: `"rank":8,`, code: "ADAPTER_MISMATCH", field: "training.rank", words: []string{"is 8", "with 3"}},
+		"alpha": {settings: `"alpha":16,`, code: "ADAPTER_MISMATCH", field: "training.alpha", words: []string{"is 16", "with 5"}},
+		"rslora": {settings: `"use_rslora":false,`, code: "ADAPTER_MISMATCH",
+			field: "training.use_rslora", words: []string{"is false", "with true"}},
+		"target modules": {settings: `"target_modules":["all-linear"],`, code: "ADAPTER_MISMATCH",
+			field: "training.target_modules", words: []string{"is all-linear", "with q_proj,v_proj"}},
+		"full": {settings: `"method":"full",`, code: "INVALID_CONFIG", field: "training.init_adapter", words: []string{"method full"}},
 		"no files": {change: func(in *contract.Input) {
 			in.Inputs = slices.DeleteFunc(in.Inputs, func(f contract.File) bool { return f.Stage == contract.AdapterInputs })
 		}, code: "INIT_ADAPTER_MISSING", field: "training.init_adapter", words: []string{earlier}},

@@ -18,8 +18,9 @@ func (t *trainer) checkStep(s watch.Step, indexes []int) error {
 	alarms := t.state.Watch.See(s)
 	if spike && len(alarms) == 0 {
 		at := int64(s.Number)
-		t.emit.Emit(contract.Event{Step: &at, ErrorCode: contract.CodeLossSpike, Message: fmt.Sprintf("the loss of step %d is %.2f, but usually it is %.2f", s.Number, s.Loss, usual),
-			Fields: map[string]any{"step": s.Number, "loss": s.Loss, "median": usual, "rows": t.rowsOf(indexes)}})
+		t.emit.Emit(contract.Event{Step: &at, ErrorCode: contract.CodeLossSpike,
+			Message: fmt.Sprintf("the loss of step %d is %.2f, but usually it is %.2f", s.Number, s.Loss, usual),
+			Fields:  map[string]any{"step": s.Number, "loss": s.Loss, "median": usual, "rows": t.rowsOf(indexes)}})
 	}
 	for _, a := range alarms {
 		fix, change := plan.Remedy(a.Code, t.config.Training.LearningRate)
@@ -88,7 +89,8 @@ func (t *trainer) stopFor(a watch.Alarm) error {
 	e.Message += fmt.Sprintf("; the last good checkpoint is %s at step %d", name, step)
 	e.Figures["checkpoint"], e.Figures["checkpoint_step"] = name, step
 	at := int64(step)
-	t.emit.Emit(contract.Event{Level: contract.LevelInfo, Message: "keeping checkpoint " + name + ", the last good one", Step: &at, Checkpoint: name})
+	t.emit.Emit(contract.Event{Level: contract.LevelInfo,
+		Message: "keeping checkpoint " + name + ", the last good one", Step: &at, Checkpoint: name})
 	return e
 }
 
@@ -137,7 +139,8 @@ func (t *trainer) warnIfStalled(tokens int64) (ended func()) {
 	number, emit, began, warned := t.state.Step+1, t.emit, time.Now(), make(chan struct{})
 	timer := time.AfterFunc(limit, func() {
 		defer close(warned)
-		emit.Warn(contract.CodeStepStalled, fmt.Sprintf("step %d has been running for %v; similar steps took %.1f s", number, limit.Round(time.Second), usual),
+		emit.Warn(contract.CodeStepStalled,
+			fmt.Sprintf("step %d has been running for %v; similar steps took %.1f s", number, limit.Round(time.Second), usual),
 			map[string]any{"step": number, "seconds": limit.Seconds(), "usual_seconds": usual})
 	})
 	return func() {

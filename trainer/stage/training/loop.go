@@ -254,7 +254,8 @@ func (t *trainer) evaluate(ctx context.Context) (loss float64, ok bool, err erro
 		t.state.Log.Evaluations = append(e, history.Evaluation{Step: t.state.Step, Epoch: t.state.Epoch, EvalLoss: loss, Rewards: rewards})
 	}
 	step, epoch := int64(t.state.Step), t.state.Epoch
-	t.emit.Emit(contract.Event{Level: contract.LevelMetric, Step: &step, Epoch: &epoch, EvalLoss: &loss, Fields: rewardFields("eval_", rewards)})
+	t.emit.Emit(contract.Event{Level: contract.LevelMetric, Step: &step,
+		Epoch: &epoch, EvalLoss: &loss, Fields: rewardFields("eval_", rewards)})
 	return loss, true, nil
 }
 

@@ -147,7 +147,8 @@ func TestATrainingThatDoesNotFitIsRefused(t *testing.T) {
 	stage := training.Stage{FreeMemory: func() int64 { return 80 << 20 }}
 	_, err := stage.Run(t.Context(), in, contract.NewEmitter(io.Discard, "TestAgent", time.Now))
 	var e *contract.Error
-	if !errors.As(err, &e) || e.Code != "DOES_NOT_FIT" || e.Class != contract.ClassResources || e.Field == "" || !strings.Contains(e.Hint, "training.batch_size=") {
+	if !errors.As(err, &e) || e.Code != "DOES_NOT_FIT" || e.Class != contract.ClassResources ||
+		e.Field == "" || !strings.Contains(e.Hint, "training.batch_size=") {
 		t.Errorf("%+v", err)
 	}
 }

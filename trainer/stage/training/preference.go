@@ -40,7 +40,8 @@ func (t *trainer) refer(ctx context.Context) error {
 			err = json.Unmarshal(data, &t.reference)
 		}
 		if err == nil && (len(t.reference.Train) != len(t.train) || len(t.reference.Validation) != len(t.validation)) {
-			err = fmt.Errorf("it has %d and %d samples, want %d and %d", len(t.reference.Train), len(t.reference.Validation), len(t.train), len(t.validation))
+			err = fmt.Errorf("it has %d and %d samples, want %d and %d",
+				len(t.reference.Train), len(t.reference.Validation), len(t.train), len(t.validation))
 		}
 		if err != nil {
 			return fmt.Errorf("training: checkpoint %s: %s: %w", t.found, referenceName, err)
@@ -172,5 +173,6 @@ func rewardFields(prefix string, r *preference.Rewards) map[string]any {
 		return nil
 	}
 	short := func(v float64) float64 { return math.Round(v*1e4) / 1e4 }
-	return map[string]any{prefix + "reward_margin": short(r.Margin), prefix + "reward_accuracy": short(r.Accuracy), prefix + "reward_chosen": short(r.Chosen), prefix + "reward_rejected": short(r.Rejected)}
+	return map[string]any{prefix + "reward_margin": short(r.Margin), prefix + "reward_accuracy": short(r.Accuracy),
+		prefix + "reward_chosen": short(r.Chosen), prefix + "reward_rejected": short(r.Rejected)}
 }

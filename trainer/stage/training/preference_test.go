@@ -38,7 +38,8 @@ func pairs(n int, seed uint64) []byte {
 		}
 		s.PromptTokens = len(s.Tokens)
 		right := 30 + s.Tokens[0]%4
-		s.Rejected = &sample.Answer{Tokens: append(slices.Clone(s.Tokens), 30+(right-29)%4, 34), Loss: [][2]int{{s.PromptTokens, s.PromptTokens + 2}}}
+		s.Rejected = &sample.Answer{Tokens: append(slices.Clone(s.Tokens), 30+(right-29)%4, 34),
+			Loss: [][2]int{{s.PromptTokens, s.PromptTokens + 2}}}
 		s.Tokens = append(s.Tokens, right)
 		s.Loss = [][2]int{{s.PromptTokens, len(s.Tokens)}}
 		out = sample.Append(out, &s)

@@ -68,7 +68,8 @@ func (t *trainer) close() {
 
 // ready reads and checks all inputs before the engine is opened, which takes long.
 func (t *trainer) ready(in contract.Input) error {
-	for _, next := range []func(contract.Input) error{t.inspectModel, t.loadData, t.chooseObjective, t.loadInitAdapter, t.identify, t.chooseSettings, t.plan} {
+	for _, next := range []func(contract.Input) error{t.inspectModel, t.loadData,
+		t.chooseObjective, t.loadInitAdapter, t.identify, t.chooseSettings, t.plan} {
 		if err := next(in); err != nil {
 			return err
 		}
@@ -86,7 +87,8 @@ func (t *trainer) inspectModel(in contract.Input) error {
 		return fmt.Errorf("training: base model: %w", err)
 	}
 	if t.shape, err = model.ParseConfig(data); err != nil {
-		return &contract.Error{Class: contract.ClassUnsupported, Code: "MODEL_UNSUPPORTED", Message: err.Error(), Field: "model", Hint: "choose a base model with a supported architecture; the evaluation and the export need it too, whatever the engine"}
+		return &contract.Error{Class: contract.ClassUnsupported, Code: "MODEL_UNSUPPORTED", Message: err.Error(), Field: "model",
+			Hint: "choose a base model with a supported architecture; the evaluation and the export need it too, whatever the engine"}
 	}
 	// Fail now rather than at the export.
 	if types := t.config.Export.GGUF; !t.config.Export.SkipMerged {
@@ -114,21 +116,25 @@ func (t *trainer) loadData(in contract.Input) error {
 	}
 	t.capValidation()
 	if len(t.train) == 0 {
-		return &contract.Error{Class: contract.ClassBadInput, Code: "NO_TRAINING_DATA", Message: "the training set is empty", Hint: "the log of the preprocessing stage shows why rows were dropped"}
+		return &contract.Error{Class: contract.ClassBadInput, Code: "NO_TRAINING_DATA",
+			Message: "the training set is empty", Hint: "the log of the preprocessing stage shows why rows were dropped"}
 	}
 	shape := t.shape
 	for _, split := range [][]sample.Sample{t.train, t.validation} {
 		for i := range split {
 			s := &split[i]
 			if s.Longest() > shape.MaxPositions {
-				return &contract.Error{Class: contract.ClassConfig, Code: "SAMPLE_TOO_LONG", Row: s.Row, Field: "preprocessing.max_length", Message: fmt.Sprintf("the sample has %d tokens, but the model's context has %d", s.Longest(), shape.MaxPositions)}
+				return &contract.Error{Class: contract.ClassConfig, Code: "SAMPLE_TOO_LONG", Row: s.Row, Field: "preprocessing.max_length",
+					Message: fmt.Sprintf("the sample has %d tokens, but the model's context has %d", s.Longest(), shape.MaxPositions)}
 			}
 			tokens := s.Tokens
 			if s.Rejected != nil {
 				tokens = slices.Concat(tokens, s.Rejected.Tokens)
 			}
 			if i := slices.IndexFunc(tokens, func(id int32) bool { return id < 0 || int(id) >= shape.VocabSize }); i >= 0 {
-				return &contract.Error{Class: contract.ClassConfig, Code: "FOREIGN_TOKENS", Row: s.Row, Message: fmt.Sprintf("token %d is not in the model's vocabulary of %d tokens: the data were tokenized for another model", tokens[i], shape.VocabSize), Hint: "use the same base model for preprocessing and training"}
+				return &contract.Error{Class: contract.ClassConfig, Code: "FOREIGN_TOKENS", Row: s.Row,
+					Message: fmt.Sprintf("token %d is not in the model's vocabulary of %d tokens: the data were tokenized for another model", tokens[i], shape.VocabSize),
+					Hint:    "use the same base model for preprocessing and training"}
 			}
 		}
 	}

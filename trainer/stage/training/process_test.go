@@ -144,7 +144,8 @@ func TestAKilledTrainingGivesTheSameWeights(t *testing.T) {
 	const packed = `"method":"lora","packing_tokens":40,`
 	methods := []string{`"method":"lora",`, packed}
 	if os.Getenv("TUNEMESH_SLOW") != "" {
-		methods = append(methods, `"method":"lora","compute":"bf16",`, `"method":"lora","base_precision":"int8",`, `"method":"lora","base_precision":"int4",`, `"method":"full",`)
+		methods = append(methods, `"method":"lora","compute":"bf16",`,
+			`"method":"lora","base_precision":"int8",`, `"method":"lora","base_precision":"int4",`, `"method":"full",`)
 	} else {
 		t.Log("testing LoRA with the stored precision; TUNEMESH_SLOW=1 adds computation in bf16, int8, int4 and full fine-tuning")
 	}

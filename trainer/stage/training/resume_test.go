@@ -70,7 +70,8 @@ func TestTrainingContinuesAfterAChangeOfCompute(t *testing.T) {
 			if warned != changed || len(s.Bits) != 1+count(changed) {
 				t.Errorf("warned %v of %v", warned, s.Bits)
 			}
-			if changed && (!strings.Contains(w.Message, "up to 5") || !strings.Contains(w.Message, "native in "+c.from) || !strings.Contains(w.Message, "native in "+c.to)) {
+			if changed && (!strings.Contains(w.Message, "up to 5") ||
+				!strings.Contains(w.Message, "native in "+c.from) || !strings.Contains(w.Message, "native in "+c.to)) {
 				t.Errorf("the warning says %q", w.Message)
 			}
 			if c.to == "auto" && !bytes.Equal(weightsOf(t, in), weightsOf(t, calm)) {

@@ -45,6 +45,7 @@ func (t *trainer) passTokens() int {
 	if err != nil || json.Unmarshal(data, &l) != nil || l.PassTokens < 1 {
 		return 0
 	}
-	t.emit.Info(fmt.Sprintf("at most %d tokens are computed at once, because the last attempt ran out of memory; the result is the same", l.PassTokens), map[string]any{"pass_tokens": l.PassTokens})
+	t.emit.Info(fmt.Sprintf("at most %d tokens are computed at once, because the last attempt ran out of memory; the result is the same", l.PassTokens),
+		map[string]any{"pass_tokens": l.PassTokens})
 	return l.PassTokens
 }

@@ -134,14 +134,16 @@ func (t *trainer) finish(in contract.Input) (contract.Result, error) {
 	return contract.Result{
 		Output:    map[string]any{OutputKey: s},
 		Artifacts: artifacts,
-		Metrics:   map[string]float64{"loss": s.FinalLoss, "tokens_per_sec": s.TokensPerSec, "samples_per_sec": s.SamplesPerSec, "steps": float64(s.Steps)},
+		Metrics: map[string]float64{"loss": s.FinalLoss, "tokens_per_sec": s.TokensPerSec,
+			"samples_per_sec": s.SamplesPerSec, "steps": float64(s.Steps)},
 	}, nil
 }
 
 func (t *trainer) summary() Summary {
 	d := t.engine.Describe()
 	s := Summary{
-		Engine: d.Engine, Device: d.Device, Method: t.config.Training.Method, Objective: t.config.Training.Objective, Steps: t.state.Step, Epochs: t.state.Epoch,
+		Engine: d.Engine, Device: d.Device, Method: t.config.Training.Method,
+		Objective: t.config.Training.Objective, Steps: t.state.Step, Epochs: t.state.Epoch,
 		Samples: t.state.Samples, Tokens: t.state.Tokens, TrainableParams: d.Trainable, BaseParams: d.Parameters,
 		LearningRate: t.config.Training.LearningRate,
 		FirstLoss:    t.state.FirstLoss, ResumedAt: t.resumedAt,
@@ -156,7 +158,8 @@ func (t *trainer) summary() Summary {
 		s.BestEvalLoss, s.BestStep = best.EvalLoss, best.Step
 	}
 	s.EarlyStopped = t.state.Stopped
-	s.BatchSize, s.GradientAccum, s.BasePrecision = t.config.Training.BatchSize, t.config.Training.GradientAccum, t.config.Training.BasePrecision
+	s.BatchSize, s.GradientAccum, s.BasePrecision = t.config.Training.BatchSize,
+		t.config.Training.GradientAccum, t.config.Training.BasePrecision
 	s.PackingTokens, s.Compute = t.config.Training.PackingTokens, t.config.Training.Compute
 	s.Bits, s.Continued = t.state.Bits, t.continued
 	if spent := time.Since(t.began).Seconds(); spent > 0 {

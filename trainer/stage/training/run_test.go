@@ -146,7 +146,8 @@ func TestTrainingLowersTheLossAndWritesItsArtifacts(t *testing.T) {
 func TestZerosInTheConfigTakeEffect(t *testing.T) {
 	first := func(settings string) history.Step {
 		t.Helper()
-		in := job(t, `{"model":"tiny","export":{"skip_merged":true},"training":{`+settings+`"epochs":12,"batch_size":8,"rank":4,"learning_rate":0.01,"logging_steps":1,"schedule":"constant","evaluations_per_epoch":1}}`)
+		in := job(t, `{"model":"tiny","export":{"skip_merged":true},"training":{`+settings+
+			`"epochs":12,"batch_size":8,"rank":4,"learning_rate":0.01,"logging_steps":1,"schedule":"constant","evaluations_per_epoch":1}}`)
 		if _, _, err := stagetest.Run(t.Context(), t, training.Run, in); err != nil {
 			t.Fatal(err)
 		}
@@ -244,7 +245,8 @@ func TestATrainingStoppedAnywhereLosesNoStepAndNoEvaluation(t *testing.T) {
 	// An evaluation follows the fifth step, around check 12, and the last step, at check 33.
 	for _, checks := range []int{9, 10, 11, 12, 13, 33} {
 		in := job(t, document)
-		if _, err := training.Run(&countdown{t.Context(), checks}, in, contract.NewEmitter(io.Discard, "TestAgent", time.Now)); !errors.Is(err, context.Canceled) {
+		if _, err := training.Run(&countdown{t.Context(), checks}, in,
+			contract.NewEmitter(io.Discard, "TestAgent", time.Now)); !errors.Is(err, context.Canceled) {
 			t.Fatalf("stopped after %d checks: %v", checks, err)
 		}
 		result, _, err := stagetest.Run(t.Context(), t, training.Run, in)

@@ -75,7 +75,8 @@ func (t *trainer) checkpoint(name string, announce bool) error {
 			return errors.Join(written(), t.saveReference(dir), os.WriteFile(filepath.Join(dir, stateName), state, 0o644))
 		})
 		if s.err == nil && announce {
-			t.emit.Emit(contract.Event{Level: contract.LevelInfo, Message: "checkpoint " + name, Step: &step, Checkpoint: name, KeepCheckpoint: keep})
+			t.emit.Emit(contract.Event{Level: contract.LevelInfo,
+				Message: "checkpoint " + name, Step: &step, Checkpoint: name, KeepCheckpoint: keep})
 		}
 		if s.err == nil {
 			s.err = t.store.Prune(keep)
@@ -123,7 +124,8 @@ func (t *trainer) settleAnyway() {
 }
 
 func (t *trainer) warnUnsaved(err error) {
-	t.emit.Warn("CHECKPOINT_FAILED", fmt.Sprintf("cannot save the last checkpoint, so the next attempt continues from an earlier one: %v", err), map[string]any{"step": t.state.Step})
+	t.emit.Warn("CHECKPOINT_FAILED", fmt.Sprintf("cannot save the last checkpoint, so the next attempt continues from an earlier one: %v", err),
+		map[string]any{"step": t.state.Step})
 }
 
 // export writes the artifact: an adapter, or a complete model folder with config and
@@ -172,7 +174,8 @@ func (t *trainer) resume() error {
 	}
 	t.state, t.resumedAt = state, state.Step
 	t.state.Chosen = chosen
-	t.emit.Info(fmt.Sprintf("continuing from checkpoint %s at step %d of %d", name, state.Step, t.total), map[string]any{"checkpoint": name, "step": state.Step})
+	t.emit.Info(fmt.Sprintf("continuing from checkpoint %s at step %d of %d", name, state.Step, t.total),
+		map[string]any{"checkpoint": name, "step": state.Step})
 	t.compareBits(bits)
 	return nil
 }

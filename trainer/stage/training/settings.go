@@ -46,7 +46,8 @@ func (t *trainer) chooseSettings(in contract.Input) error {
 	}
 	t.config.Training, t.recompute = out.Training, out.Recompute
 	t.maxTokens, t.pads = out.Run.Tokens, !native
-	t.state.Chosen = ChosenSettings{BatchSize: out.Training.BatchSize, GradientAccum: out.Training.GradientAccum, PackingTokens: out.Training.PackingTokens,
+	t.state.Chosen = ChosenSettings{BatchSize: out.Training.BatchSize,
+		GradientAccum: out.Training.GradientAccum, PackingTokens: out.Training.PackingTokens,
 		BasePrecision: out.Training.BasePrecision, LearningRate: out.Training.LearningRate, Compute: out.Training.Compute}
 	for _, s := range out.Settings {
 		var more map[string]any
@@ -67,8 +68,10 @@ func (t *trainer) announce(s plan.Setting, more map[string]any) {
 
 // fit chooses settings that fit into the reserved memory. If there are none, it uses the free
 // memory of the node.
-func (t *trainer) fit(c contract.TrainingConfig, shape plan.Shape, data plan.Data, devices contract.Devices, native bool) (plan.Plan, error) {
-	m := plan.Machine{Cores: runtime.GOMAXPROCS(0), Kernels: kernel.Best().String(), BF16: kernel.Best() >= kernel.AVX512BF16, MemoryLabel: "free on this node"}
+func (t *trainer) fit(c contract.TrainingConfig, shape plan.Shape,
+	data plan.Data, devices contract.Devices, native bool) (plan.Plan, error) {
+	m := plan.Machine{Cores: runtime.GOMAXPROCS(0), Kernels: kernel.Best().String(),
+		BF16: kernel.Best() >= kernel.AVX512BF16, MemoryLabel: "free on this node"}
 	if t.memory != nil {
 		m.Memory = t.memory()
 	}

@@ -32,13 +32,15 @@ var Labels = []string{"bill", "billing", "login", "parcel"}
 
 // Tickets returns a CSV file with n short labeled texts.
 func Tickets(n int) []byte {
-	words := [][]string{{"sum", "total", "pay"}, {"invoice", "charge", "refund"}, {"password", "account", "code"}, {"box", "courier", "street"}}
+	words := [][]string{{"sum", "total", "pay"}, {"invoice", "charge", "refund"},
+		{"password", "account", "code"}, {"box", "courier", "street"}}
 	rng := rand.New(rand.NewPCG(1, 2))
 	var b strings.Builder
 	b.WriteString("text,label\n")
 	for i := range n {
 		c := i % len(Labels)
-		fmt.Fprintf(&b, "ticket %d about the %s and the %s of a day %d,%s\n", i, words[c][rng.IntN(3)], words[c][rng.IntN(3)], rng.IntN(30), Labels[c])
+		fmt.Fprintf(&b, "ticket %d about the %s and the %s of a day %d,%s\n",
+			i, words[c][rng.IntN(3)], words[c][rng.IntN(3)], rng.IntN(30), Labels[c])
 	}
 	return []byte(b.String())
 }
@@ -151,8 +153,9 @@ func writeModel(t testing.TB, dir string, corpus []byte, dtype string, change fu
 		t.Fatal(err)
 	}
 	for name, v := range map[string]any{
-		"config.json":           cfg,
-		"tokenizer_config.json": map[string]any{"eos_token": "<|im_end|>", "chat_template": chatml.Jinja(), "tokenizer_class": "PreTrainedTokenizerFast"},
+		"config.json": cfg,
+		"tokenizer_config.json": map[string]any{"eos_token": "<|im_end|>",
+			"chat_template": chatml.Jinja(), "tokenizer_class": "PreTrainedTokenizerFast"},
 	} {
 		data, err := json.Marshal(v)
 		if err != nil {

@@ -47,15 +47,16 @@ const (
 func (c *counter) run(ctx context.Context, s *records.Source, emit *contract.Emitter) (seconds float64, err error) {
 	classification := c.config.Task == "classification"
 	report := progress.New(emit, "rows", s.Profile.Rows, time.Now)
-	err = records.Map(ctx, s, func(batch []records.Record) ([]records.Record, error) { return batch, nil }, func(batch []records.Record) error {
-		for i := range batch {
-			if err := c.add(&batch[i], classification); err != nil {
-				return err
+	err = records.Map(ctx, s, func(batch []records.Record) ([]records.Record, error) { return batch, nil },
+		func(batch []records.Record) error {
+			for i := range batch {
+				if err := c.add(&batch[i], classification); err != nil {
+					return err
+				}
 			}
-		}
-		report.At(c.report.Rows)
-		return nil
-	})
+			report.At(c.report.Rows)
+			return nil
+		})
 	if err != nil {
 		return 0, err
 	}

@@ -51,11 +51,13 @@ func (c *counter) judge(p profile.Profile) {
 		default:
 			spelling = fmt.Sprintf(", %d of them with other white space around the text", r.NormalizedDuplicates)
 		}
-		message := fmt.Sprintf("%s%s (%s of all rows); %s", human.Many(n, "row is a duplicate", "rows are duplicates"), spelling, percent(n, r.Rows), keep)
+		message := fmt.Sprintf("%s%s (%s of all rows); %s",
+			human.Many(n, "row is a duplicate", "rows are duplicates"), spelling, percent(n, r.Rows), keep)
 		c.find(Finding{Code: CodeDuplicates, Column: input, Count: n, Rows: c.duplicates, Message: message})
 	}
 	if n := r.ConflictingLabels; n > 0 {
-		c.find(Finding{Code: CodeConflicts, Column: target, Count: n, Rows: c.conflicts, Message: human.Many(n, "row has", "rows have") + " the same text as an earlier row but another label", Hint: "decide which label is right"})
+		c.find(Finding{Code: CodeConflicts, Column: target, Count: n, Rows: c.conflicts, Message: human.Many(n, "row has", "rows have") +
+			" the same text as an earlier row but another label", Hint: "decide which label is right"})
 	}
 	c.judgeTexts(input, target)
 	c.judgeUnused(p)
@@ -71,11 +73,13 @@ func (c *counter) judgeRows(input, target string) {
 	usable := fmt.Sprintf("%d of %d rows are usable (with %s, without duplicates)", r.Usable, r.Rows, columns)
 	switch {
 	case r.Usable < least && least > 1:
-		c.find(Finding{Code: CodeFewRows, Error: true, Column: input, Count: r.Usable, Message: fmt.Sprintf("%s; validation.min_rows requires %d", usable, least), Hint: "add data, or lower validation.min_rows"})
+		c.find(Finding{Code: CodeFewRows, Error: true, Column: input, Count: r.Usable,
+			Message: fmt.Sprintf("%s; validation.min_rows requires %d", usable, least), Hint: "add data, or lower validation.min_rows"})
 	case r.Usable < least:
 		c.find(Finding{Code: CodeFewRows, Error: true, Column: input, Count: r.Usable, Message: usable, Hint: "add data"})
 	case r.Usable < few:
-		c.find(Finding{Code: CodeFewRows, Column: input, Count: r.Usable, Message: usable + ": enough to try the pipeline, but too few to train a useful model", Hint: "add data; 100 rows per class are a good start"})
+		c.find(Finding{Code: CodeFewRows, Column: input, Count: r.Usable, Message: usable +
+			": enough to try the pipeline, but too few to train a useful model", Hint: "add data; 100 rows per class are a good start"})
 	}
 }
 
@@ -92,7 +96,8 @@ func (c *counter) missing(input, target, hint string) {
 		if m.count == 0 || m.column == "" {
 			continue
 		}
-		f := Finding{Code: CodeMissing, Column: m.column, Count: m.count, Rows: m.rows, Message: fmt.Sprintf("%s missing values in column '%s': %d of %d rows", percent(m.count, r.Rows), m.column, m.count, r.Rows)}
+		f := Finding{Code: CodeMissing, Column: m.column, Count: m.count, Rows: m.rows,
+			Message: fmt.Sprintf("%s missing values in column '%s': %d of %d rows", percent(m.count, r.Rows), m.column, m.count, r.Rows)}
 		if float64(m.count) > c.config.Validation.MaxMissingFraction*float64(r.Rows) {
 			f.Error = true
 			f.Message += fmt.Sprintf(", more than validation.max_missing_fraction allows (%g)", c.config.Validation.MaxMissingFraction)
@@ -144,35 +149,50 @@ func (c *counter) judgeClasses(target string) {
 		return
 	}
 	if len(variants) > 0 {
-		c.find(Finding{Code: CodeVariants, Column: target, Count: variantRows, Message: fmt.Sprintf("%s differently: %s; preprocessing uses the most frequent spelling, unless preprocessing.exact_labels is set", human.Many(variantRows, "row spells its label", "rows spell their label"), table.List(variants))})
+		c.find(Finding{Code: CodeVariants, Column: target, Count: variantRows,
+			Message: fmt.Sprintf("%s differently: %s; preprocessing uses the most frequent spelling, unless preprocessing.exact_labels is set",
+				human.Many(variantRows, "row spells its label", "rows spell their label"), table.List(variants))})
 	}
 	if len(rareOnes) > 0 {
-		c.find(Finding{Code: CodeRareClass, Column: target, Count: rareRows, Rows: firstRare, Message: fmt.Sprintf("classes with fewer than %d rows: %s", rare, table.List(rareOnes)), Hint: "add rows or merge classes"})
+		c.find(Finding{Code: CodeRareClass, Column: target, Count: rareRows, Rows: firstRare,
+			Message: fmt.Sprintf("classes with fewer than %d rows: %s", rare, table.List(rareOnes)), Hint: "add rows or merge classes"})
 	}
 	if n := len(classes); n > 1 && classes[0].Rows > imbalance*classes[n-1].Rows {
-		c.find(Finding{Code: CodeImbalance, Column: target, Count: classes[0].Rows, Message: fmt.Sprintf("the largest class, %s, has %d rows, but the smallest, %s, has only %d", table.Quoted(classes[0].Name()), classes[0].Rows, table.Quoted(classes[n-1].Name()), classes[n-1].Rows), Hint: "add rows to the small classes, and judge the tuned model by F1 instead of accuracy"})
+		c.find(Finding{Code: CodeImbalance, Column: target, Count: classes[0].Rows,
+			Message: fmt.Sprintf("the largest class, %s, has %d rows, but the smallest, %s, has only %d", table.Quoted(classes[0].Name()),
+				classes[0].Rows, table.Quoted(classes[n-1].Name()), classes[n-1].Rows),
+			Hint: "add rows to the small classes, and judge the tuned model by F1 instead of accuracy"})
 	}
 }
 
 func (c *counter) judgeTexts(input, target string) {
 	r := &c.report
 	if c.shortRows > 0 {
-		c.find(Finding{Code: CodeShort, Column: input, Count: c.shortRows, Rows: c.short, Message: fmt.Sprintf("%s fewer than %d characters", human.Many(c.shortRows, "text has", "texts have"), shortLength)})
+		c.find(Finding{Code: CodeShort, Column: input, Count: c.shortRows, Rows: c.short,
+			Message: fmt.Sprintf("%s fewer than %d characters", human.Many(c.shortRows, "text has", "texts have"), shortLength)})
 	}
 	if c.longRows > 0 && !c.whole { // whole texts are divided
-		c.find(Finding{Code: CodeLong, Column: input, Count: c.longRows, Rows: c.long, Message: fmt.Sprintf("%s more than %d characters; texts that do not fit into the model's context are left out", human.Many(c.longRows, "text has", "texts have"), longLength)})
+		c.find(Finding{Code: CodeLong, Column: input, Count: c.longRows, Rows: c.long,
+			Message: fmt.Sprintf("%s more than %d characters; texts that do not fit into the model's context are left out",
+				human.Many(c.longRows, "text has", "texts have"), longLength)})
 	}
 	if c.garbledRows > 0 {
-		c.find(Finding{Code: CodeGarbled, Column: input, Count: c.garbledRows, Rows: c.garbled, Message: human.Many(c.garbledRows, "row has", "rows have") + " garbled letters, such as Ã¤ for ä: the file was converted to UTF-8 twice", Hint: "export the data again as UTF-8, or undo one conversion: iconv -f UTF-8 -t WINDOWS-1252 FILE > NEW"})
+		c.find(Finding{Code: CodeGarbled, Column: input, Count: c.garbledRows, Rows: c.garbled,
+			Message: human.Many(c.garbledRows, "row has", "rows have") +
+				" garbled letters, such as Ã¤ for ä: the file was converted to UTF-8 twice",
+			Hint: "export the data again as UTF-8, or undo one conversion: iconv -f UTF-8 -t WINDOWS-1252 FILE > NEW"})
 	}
 	if r.Untidy > 0 {
-		c.find(Finding{Code: CodeUntidy, Column: target, Count: r.Untidy, Rows: c.untidy, Message: human.Many(r.Untidy, "label has", "labels have") + " stray white space or invisible characters; preprocessing removes them"})
+		c.find(Finding{Code: CodeUntidy, Column: target, Count: r.Untidy, Rows: c.untidy,
+			Message: human.Many(r.Untidy, "label has", "labels have") + " stray white space or invisible characters; preprocessing removes them"})
 	}
 	if r.PIIRows > 0 {
 		c.find(c.personal(input))
 	}
 	if c.keepPIIRows > 0 {
-		c.find(Finding{Code: CodePII, Column: target, Count: c.keepPIIRows, Rows: c.keepPII, Message: fmt.Sprintf("%d rows keep the personal data in their target, although preprocessing.pii is redact: the model must learn to copy it", c.keepPIIRows), Hint: "delete the fields with personal data from the target if the model need not extract them"})
+		c.find(Finding{Code: CodePII, Column: target, Count: c.keepPIIRows, Rows: c.keepPII,
+			Message: fmt.Sprintf("%d rows keep the personal data in their target, although preprocessing.pii is redact: the model must learn to copy it", c.keepPIIRows),
+			Hint:    "delete the fields with personal data from the target if the model need not extract them"})
 	}
 }
 
@@ -185,9 +205,11 @@ func (c *counter) personal(input string) Finding {
 		kinds = append(kinds, fmt.Sprintf("%d %s", n, kind))
 	}
 	slices.Sort(kinds)
-	f := Finding{Code: CodePII, Column: input, Count: r.PIIRows, Rows: c.withPII, Message: fmt.Sprintf("%s personal data (%s); ", human.Many(r.PIIRows, "row contains", "rows contain"), strings.Join(kinds, ", "))}
+	f := Finding{Code: CodePII, Column: input, Count: r.PIIRows, Rows: c.withPII,
+		Message: fmt.Sprintf("%s personal data (%s); ", human.Many(r.PIIRows, "row contains", "rows contain"), strings.Join(kinds, ", "))}
 	if c.config.Preprocessing.PII == "redact" {
-		f.Message += "preprocessing replaces it with placeholders, because " + cmp.Or(c.config.Preprocessing.PIIReason, "preprocessing.pii is redact")
+		f.Message += "preprocessing replaces it with placeholders, because " +
+			cmp.Or(c.config.Preprocessing.PIIReason, "preprocessing.pii is redact")
 		if len(c.public) > 0 {
 			f.Message += "; what most rows have is not taken for personal: " + quoted(c.public)
 		}

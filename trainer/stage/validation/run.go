@@ -29,7 +29,8 @@ func Run(ctx context.Context, in contract.Input, emit *contract.Emitter) (contra
 		return contract.Result{}, err
 	}
 	roles := s.Profile.Roles
-	c := &counter{config: s.Config, classes: records.Classes{Exact: s.Config.Preprocessing.ExactLabels}, whole: roles.Input.Column == "" && roles.Messages.Column == "" && s.Config.Task != profile.Preference, seen: map[clean.Sum]first{}}
+	c := &counter{config: s.Config, classes: records.Classes{Exact: s.Config.Preprocessing.ExactLabels},
+		whole: roles.Input.Column == "" && roles.Messages.Column == "" && s.Config.Task != profile.Preference, seen: map[clean.Sum]first{}}
 	c.report.Task = s.Config.Task
 	seconds, err := c.run(ctx, s, emit)
 	if err != nil {
@@ -111,6 +112,7 @@ func announce(r *Report, file string, emit *contract.Emitter) error {
 	if failure != nil {
 		return failure
 	}
-	emit.Info(fmt.Sprintf("%s of %s usable, %s", human.Count(r.Usable), human.Many(r.Rows, "row is", "rows are"), human.Plural(len(r.Findings), "finding")), nil)
+	emit.Info(fmt.Sprintf("%s of %s usable, %s",
+		human.Count(r.Usable), human.Many(r.Rows, "row is", "rows are"), human.Plural(len(r.Findings), "finding")), nil)
 	return nil
 }

@@ -61,7 +61,8 @@ func TestWarningsCountAndNameRows(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if report.Rows != 47 || report.Usable != 42 || report.MissingInput != 1 || report.MissingTarget != 1 || report.ExactDuplicates != 2 || report.NormalizedDuplicates != 1 || report.ConflictingLabels != 1 || !report.Passed {
+	if report.Rows != 47 || report.Usable != 42 || report.MissingInput != 1 || report.MissingTarget != 1 ||
+		report.ExactDuplicates != 2 || report.NormalizedDuplicates != 1 || report.ConflictingLabels != 1 || !report.Passed {
 		t.Errorf("%+v", report)
 	}
 	if report.PII["email"] != 1 || report.PII["phone"] != 1 || report.PIIRows != 1 {
@@ -114,17 +115,22 @@ func TestUnusableDataFailsTheJob(t *testing.T) {
 		{"one class", rows(30, "a"), `{}`, validation.CodeOneClass, 2, "label", `"a"`},
 		{"one class in several spellings", rows(30, "a", "A", " a"), `{}`, validation.CodeOneClass, 2, "label", "same label"},
 		{"too few rows", rows(9, "a", "b"), `{"min_rows":10}`, validation.CodeFewRows, 0, "text", "9 of 9 rows are usable"},
-		{"too few without duplicates", rows(4, "a", "b") + strings.Repeat("the same text again and again,a\n", 20), `{"min_rows":10}`, validation.CodeFewRows, 0, "text", "5 of 24 rows are usable"},
-		{"too many missing texts", rows(10, "a", "b") + strings.Repeat(",a\n", 5), `{}`, validation.CodeMissing, 12, "text", "33.3% missing values in column 'text'"},
-		{"too many missing labels", rows(10, "a", "b") + strings.Repeat("some text of its own,NULL\n", 5), `{}`, validation.CodeMissing, 12, "label", "first rows: 12, 13, 14, 15, 16"},
+		{"too few without duplicates", rows(4, "a", "b") + strings.Repeat("the same text again and again,a\n", 20),
+			`{"min_rows":10}`, validation.CodeFewRows, 0, "text", "5 of 24 rows are usable"},
+		{"too many missing texts", rows(10, "a", "b") + strings.Repeat(",a\n", 5), `{}`,
+			validation.CodeMissing, 12, "text", "33.3% missing values in column 'text'"},
+		{"too many missing labels", rows(10, "a", "b") + strings.Repeat("some text of its own,NULL\n", 5),
+			`{}`, validation.CodeMissing, 12, "label", "first rows: 12, 13, 14, 15, 16"},
 		{"too many classes", rows(30, "a", "b", "c", "d"), `{"max_classes":3}`, validation.CodeManyClasses, 5, "label", "more than 3"},
 		{"stricter limit", rows(50, "a", "b") + ",a\n", `{"max_missing_fraction":0.01}`, validation.CodeMissing, 52, "text", "0.01"},
-		{"one row", "text,label\nthe one and only text there is in this file,a\n", `{"text_column":"text","label_column":"label"}`, validation.CodeOneClass, 2, "label", "same label"},
+		{"one row", "text,label\nthe one and only text there is in this file,a\n",
+			`{"text_column":"text","label_column":"label"}`, validation.CodeOneClass, 2, "label", "same label"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			report, _, err := validate(t, "x.csv", c.data, `{"text_column":"text","label_column":"label","validation":`+c.config+`}`)
 			f := contract.AsError(err)
-			if err == nil || f.Class != contract.ClassBadInput || f.Code != c.code || f.Row != c.row || f.Column != c.column || f.File != "x.csv" || !strings.Contains(f.Message, c.message) {
+			if err == nil || f.Class != contract.ClassBadInput || f.Code != c.code || f.Row != c.row ||
+				f.Column != c.column || f.File != "x.csv" || !strings.Contains(f.Message, c.message) {
 				t.Errorf("got %+v", f)
 			}
 			if f.Hint == "" {
@@ -141,7 +147,8 @@ func TestUnusableDataFailsTheJob(t *testing.T) {
 // A chat export with several formats was once refused because of missing values, without a word on
 // the other formats.
 func TestMixedFormatsAreNamed(t *testing.T) {
-	const openai, sharegpt = `{"messages":[{"role":"user","content":"A?"},{"role":"assistant","content":"B."}]}` + "\n", `{"conversations":[{"from":"human","value":"C?"},{"from":"gpt","value":"D."}]}` + "\n"
+	const openai, sharegpt = `{"messages":[{"role":"user","content":"A?"},{"role":"assistant","content":"B."}]}` +
+		"\n", `{"conversations":[{"from":"human","value":"C?"},{"from":"gpt","value":"D."}]}` + "\n"
 	_, _, err := validate(t, "chat.jsonl", openai+sharegpt, "{}")
 	if hint := contract.AsError(err).Hint; !strings.Contains(hint, "another format") {
 		t.Errorf("%v, hint %q", err, hint)
@@ -208,7 +215,8 @@ func TestPersonalDataThatAnExtractionKeepsIsNamed(t *testing.T) {
 		fmt.Fprintf(&data, `{"text":"Please write to ann%d@example.org by Friday","output":{"email":"ann%d@example.org"}}`+"\n", i, i)
 	}
 	_, log, err := validate(t, "x.jsonl", data.String(), `{"task":"extraction","preprocessing":{"pii":"redact"}}`)
-	if e, ok := log.Warning(validation.CodePII); err != nil || !ok || !strings.Contains(e.Message, "4 rows keep the personal data in their target") {
+	if e, ok := log.Warning(validation.CodePII); err != nil || !ok ||
+		!strings.Contains(e.Message, "4 rows keep the personal data in their target") {
 		t.Errorf("%v, %q", err, e.Message)
 	}
 }
@@ -236,7 +244,8 @@ func TestPlainTextsAreCheckedLikeInputs(t *testing.T) {
 		t.Errorf("%q", e.Message)
 	}
 	_, _, err = validate(t, "x.csv", rows(2, ""), `{"task":"completion","text_column":"text","validation":{"min_rows":9}}`)
-	if f := contract.AsError(err); f.Code != validation.CodeFewRows || f.Column != "text" || !strings.Contains(f.Message, `(with "text", without duplicates)`) {
+	if f := contract.AsError(err); f.Code != validation.CodeFewRows || f.Column != "text" ||
+		!strings.Contains(f.Message, `(with "text", without duplicates)`) {
 		t.Errorf("%v", err)
 	}
 }
@@ -270,10 +279,12 @@ func TestTheFlawsOfTheSupportTicketsAreReported(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(report.Classes) != 8 || report.MissingInput < 10 || report.MissingTarget < 10 || report.ExactDuplicates < 20 || report.NormalizedDuplicates < 5 || report.PII["email"] < 20 || report.PII["phone"] < 20 {
+	if len(report.Classes) != 8 || report.MissingInput < 10 || report.MissingTarget < 10 || report.ExactDuplicates < 20 ||
+		report.NormalizedDuplicates < 5 || report.PII["email"] < 20 || report.PII["phone"] < 20 {
 		t.Errorf("%+v", report)
 	}
-	for _, code := range []string{validation.CodeMissing, validation.CodeDuplicates, validation.CodeConflicts, validation.CodeVariants, validation.CodeUntidy, validation.CodePII} {
+	for _, code := range []string{validation.CodeMissing, validation.CodeDuplicates,
+		validation.CodeConflicts, validation.CodeVariants, validation.CodeUntidy, validation.CodePII} {
 		if _, ok := log.Warning(code); !ok {
 			t.Errorf("no warning %s", code)
 		}

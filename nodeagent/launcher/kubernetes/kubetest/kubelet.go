@@ -43,7 +43,8 @@ func StartReal(t testing.TB, pause string) *Real {
 	if os.Geteuid() != 0 {
 		t.Skip("a real Kubernetes node needs root")
 	}
-	for program, source := range map[string]string{"containerd": "containerd", "runc": "runc", "dnsmasq": "dnsmasq-base", "ip": "iproute2", "iptables": "iptables", "/usr/lib/cni/bridge": "containernetworking-plugins"} {
+	for program, source := range map[string]string{"containerd": "containerd", "runc": "runc", "dnsmasq": "dnsmasq-base",
+		"ip": "iproute2", "iptables": "iptables", "/usr/lib/cni/bridge": "containernetworking-plugins"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Skipf("a real Kubernetes node needs %s: install Debian's package %s", program, source)
 		}
@@ -69,8 +70,11 @@ state = "%[1]s/running"
 	if err := os.Mkdir(filepath.Join(c.dir, "net"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	c.write("net/10-pods.conflist", fmt.Sprintf(`{"cniVersion": "0.4.0", "name": "pods", "plugins": [{"type": "bridge", "bridge": "%s", "isGateway": true, "hairpinMode": true,
-  "ipam": {"type": "host-local", "dataDir": "%s/addresses", "ranges": [[{"subnet": "10.177.0.0/24"}]], "routes": [{"dst": "0.0.0.0/0"}]}}]}`, bridge, c.dir))
+	c.write("net/10-pods.conflist",
+		fmt.Sprintf(
+			`{"cniVersion": "0.4.0", "name": "pods", "plugins": [{"type": "bridge", "bridge": "%s", "isGateway": true, "hairpinMode": true,
+  "ipam": {"type": "host-local", "dataDir": "%s/addresses", "ranges": [[{"subnet": "10.177.0.0/24"}]], "routes": [{"dst": "0.0.0.0/0"}]}}]}`,
+			bridge, c.dir))
 	c.write("kubelet.yaml", fmt.Sprintf(`apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
 cgroupDriver: cgroupfs
@@ -95,8 +99,10 @@ enforceNodeAllocatable: []
 	t.Cleanup(c.stopContainers)
 	c.Await("containerd answers", func() bool { _, err := c.ctr("version"); return err == nil })
 	c.Image(pauseName, pause)
-	c.run("kubelet", "--config", "kubelet.yaml", "--kubeconfig", "kubeconfig", "--root-dir", filepath.Join(c.dir, "kubelet"), "--cert-dir", "kubelet-certs", "--hostname-override", nodeName, "--node-ip", Gateway)
-	c.run("kube-proxy", "--kubeconfig", "kubeconfig", "--hostname-override", nodeName, "--cluster-cidr", "10.177.0.0/24", "--conntrack-max-per-core", "0", "--healthz-bind-address", freeAddr(t), "--metrics-bind-address", freeAddr(t))
+	c.run("kubelet", "--config", "kubelet.yaml", "--kubeconfig", "kubeconfig", "--root-dir",
+		filepath.Join(c.dir, "kubelet"), "--cert-dir", "kubelet-certs", "--hostname-override", nodeName, "--node-ip", Gateway)
+	c.run("kube-proxy", "--kubeconfig", "kubeconfig", "--hostname-override", nodeName, "--cluster-cidr", "10.177.0.0/24",
+		"--conntrack-max-per-core", "0", "--healthz-bind-address", freeAddr(t), "--metrics-bind-address", freeAddr(t))
 	c.resolve()
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -127,7 +133,8 @@ func (c *Real) look() string {
 func network(t testing.TB) {
 	t.Helper()
 	_ = exec.Command("ip", "link", "delete", bridge).Run() // of a test that was killed
-	for _, args := range [][]string{{"link", "add", bridge, "type", "bridge"}, {"addr", "add", Gateway + "/24", "dev", bridge}, {"link", "set", bridge, "up"},
+	for _, args := range [][]string{{"link", "add", bridge, "type", "bridge"},
+		{"addr", "add", Gateway + "/24", "dev", bridge}, {"link", "set", bridge, "up"},
 		{"route", "add", serviceNetwork, "dev", bridge}} { // what is for a service that the proxy does not know yet must not leave this machine
 		if out, err := exec.Command("ip", args...).CombinedOutput(); err != nil {
 			t.Skipf("this machine does not allow a bridge for pods: %v\n%s", err, out)
@@ -147,7 +154,8 @@ func network(t testing.TB) {
 // openFirewall removes the rules of the proxy and the kubelet, which both leave them behind.
 func openFirewall(proxy string) {
 	_ = exec.Command(proxy, "--cleanup").Run()
-	for _, rule := range [][]string{{"-D", "INPUT", "-j", "KUBE-FIREWALL"}, {"-D", "OUTPUT", "-j", "KUBE-FIREWALL"}, {"-F", "KUBE-FIREWALL"}, {"-X", "KUBE-FIREWALL"}} {
+	for _, rule := range [][]string{{"-D", "INPUT", "-j", "KUBE-FIREWALL"},
+		{"-D", "OUTPUT", "-j", "KUBE-FIREWALL"}, {"-F", "KUBE-FIREWALL"}, {"-X", "KUBE-FIREWALL"}} {
 		_ = exec.Command("iptables", rule...).Run()
 	}
 	for _, table := range []string{"mangle", "nat", "filter"} {
@@ -166,7 +174,8 @@ func namespaces() []string {
 }
 
 func (c *Real) ctr(args ...string) (string, error) {
-	out, err := exec.Command("ctr", append([]string{"--timeout", "30s", "-a", filepath.Join(c.dir, "containerd.sock"), "-n", "k8s.io"}, args...)...).CombinedOutput()
+	out, err := exec.Command("ctr",
+		append([]string{"--timeout", "30s", "-a", filepath.Join(c.dir, "containerd.sock"), "-n", "k8s.io"}, args...)...).CombinedOutput()
 	return string(out), err
 }
 
@@ -212,7 +221,8 @@ func (c *Real) Image(name string, files ...string) {
 	_ = w.Close()
 	sum := sha256.Sum256(layer.Bytes())
 	digest := hex.EncodeToString(sum[:])
-	config, _ := json.Marshal(object{"architecture": "amd64", "os": "linux", "config": object{"Entrypoint": []string{"/" + filepath.Base(files[0])}},
+	config, _ := json.Marshal(object{"architecture": "amd64", "os": "linux",
+		"config": object{"Entrypoint": []string{"/" + filepath.Base(files[0])}},
 		"rootfs": object{"type": "layers", "diff_ids": []string{"sha256:" + digest}}})
 	manifest, _ := json.Marshal([]object{{"Config": "config.json", "RepoTags": []string{name}, "Layers": []string{"layer.tar"}}})
 	var image bytes.Buffer
@@ -233,7 +243,8 @@ func (c *Real) Image(name string, files ...string) {
 // resolve answers the DNS questions of pods for services and for pods of headless services.
 func (c *Real) resolve() {
 	c.write("hosts", "")
-	c.dns = c.run("dnsmasq", "--keep-in-foreground", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--user=root", "--pid-file=", "--bind-interfaces",
+	c.dns = c.run("dnsmasq", "--keep-in-foreground", "--conf-file=/dev/null",
+		"--no-resolv", "--no-hosts", "--user=root", "--pid-file=", "--bind-interfaces",
 		"--listen-address="+Gateway, "--except-interface=lo", "--local=/cluster.local/", "--addn-hosts="+filepath.Join(c.dir, "hosts"))
 	c.Await("DNS answers", func() bool { // before that, SIGHUP would end it
 		conn, err := net.Dial("tcp", Gateway+":53")

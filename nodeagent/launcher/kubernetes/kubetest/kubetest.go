@@ -70,13 +70,18 @@ users: [{name: admin, user: {token: "%s"}}]
 contexts: [{name: test, context: {cluster: test, user: admin}}]
 current-context: test
 `, c.URL, c.Token))
-	c.run("etcd", "--data-dir", "etcd", "--listen-client-urls", etcd, "--advertise-client-urls", etcd, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer)
+	c.run("etcd", "--data-dir", "etcd", "--listen-client-urls", etcd, "--advertise-client-urls", etcd,
+		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer)
 	c.run("kube-apiserver", "--etcd-servers", etcd, "--secure-port", port, "--bind-address", host, "--cert-dir", "certs",
-		"--service-account-issuer", "https://test", "--service-account-signing-key-file", "account.key", "--service-account-key-file", "account.pub",
-		"--token-auth-file", "tokens.csv", "--kubelet-preferred-address-types", "InternalIP", "--authorization-mode", "RBAC", "--service-cluster-ip-range", serviceNetwork,
+		"--service-account-issuer", "https://test", "--service-account-signing-key-file",
+		"account.key", "--service-account-key-file", "account.pub",
+		"--token-auth-file", "tokens.csv", "--kubelet-preferred-address-types", "InternalIP",
+		"--authorization-mode", "RBAC", "--service-cluster-ip-range", serviceNetwork,
 		// For APIs that pods serve, such as that of the metrics server.
-		"--proxy-client-cert-file", "proxy.crt", "--proxy-client-key-file", "account.key", "--requestheader-client-ca-file", "proxy.crt", "--requestheader-allowed-names", "proxy", "--client-ca-file", "proxy.crt",
-		"--requestheader-username-headers", "X-Remote-User", "--requestheader-group-headers", "X-Remote-Group", "--requestheader-extra-headers-prefix", "X-Remote-Extra-")
+		"--proxy-client-cert-file", "proxy.crt", "--proxy-client-key-file", "account.key", "--requestheader-client-ca-file",
+		"proxy.crt", "--requestheader-allowed-names", "proxy", "--client-ca-file", "proxy.crt",
+		"--requestheader-username-headers", "X-Remote-User", "--requestheader-group-headers",
+		"X-Remote-Group", "--requestheader-extra-headers-prefix", "X-Remote-Extra-")
 	deadline := time.Now().Add(2 * time.Minute)
 	for {
 		if _, err := c.Do(http.MethodGet, "/readyz", nil, nil); err == nil {
@@ -86,8 +91,10 @@ current-context: test
 		}
 		time.Sleep(200 * time.Millisecond)
 	}
-	c.run("kube-controller-manager", "--kubeconfig", "kubeconfig", "--service-account-private-key-file", "account.key", "--use-service-account-credentials", "--root-ca-file", "certs/apiserver.crt",
-		"--leader-elect=false", "--bind-address", "127.0.0.1", "--secure-port", freePort(t), "--cert-dir", "controllers", "--horizontal-pod-autoscaler-sync-period", "1s")
+	c.run("kube-controller-manager", "--kubeconfig", "kubeconfig", "--service-account-private-key-file",
+		"account.key", "--use-service-account-credentials", "--root-ca-file", "certs/apiserver.crt",
+		"--leader-elect=false", "--bind-address", "127.0.0.1", "--secure-port", freePort(t),
+		"--cert-dir", "controllers", "--horizontal-pod-autoscaler-sync-period", "1s")
 	c.Await("the default service account exists", func() bool {
 		_, err := c.Do(http.MethodGet, "/api/v1/namespaces/default/serviceaccounts/default", nil, nil)
 		return err == nil
@@ -97,7 +104,8 @@ current-context: test
 
 // Scheduler also starts the scheduler, which gives pods to nodes.
 func (c *Cluster) Scheduler() {
-	c.run("kube-scheduler", "--kubeconfig", "kubeconfig", "--leader-elect=false", "--bind-address", "127.0.0.1", "--secure-port", freePort(c.t), "--cert-dir", "scheduler")
+	c.run("kube-scheduler", "--kubeconfig", "kubeconfig", "--leader-elect=false",
+		"--bind-address", "127.0.0.1", "--secure-port", freePort(c.t), "--cert-dir", "scheduler")
 }
 
 // Do sends a request as admin. in and out may be nil.
@@ -201,7 +209,8 @@ func (c *Cluster) keys() {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	proxy := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "proxy"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
+	proxy := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "proxy"},
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
 	certificate, err := x509.CreateCertificate(rand.Reader, proxy, proxy, &key.PublicKey, key)
 	if err != nil {

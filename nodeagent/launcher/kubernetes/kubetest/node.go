@@ -147,8 +147,9 @@ func (n *node) report(path string, p pod, phase string, state object) bool {
 	}
 	container := p.Spec.Containers[0]
 	_, err := n.c.Do(http.MethodPatch, path+"/status", object{"status": object{"phase": phase,
-		"conditions":        []object{{"type": "PodScheduled", "status": "True"}, {"type": "Ready", "status": ready}},
-		"containerStatuses": []object{{"name": container.Name, "image": container.Image, "imageID": "", "ready": phase == "Running", "restartCount": 0, "state": state}}}}, nil)
+		"conditions": []object{{"type": "PodScheduled", "status": "True"}, {"type": "Ready", "status": ready}},
+		"containerStatuses": []object{{"name": container.Name, "image": container.Image,
+			"imageID": "", "ready": phase == "Running", "restartCount": 0, "state": state}}}}, nil)
 	return err == nil
 }
 
@@ -156,7 +157,8 @@ func (n *node) report(path string, p pod, phase string, state object) bool {
 func (n *node) start(p pod, path string) {
 	container := p.Spec.Containers[0]
 	if strings.HasPrefix(container.Image, "missing") {
-		n.report(path, p, "Pending", object{"waiting": object{"reason": "ImagePullBackOff", "message": "Back-off pulling image " + container.Image}})
+		n.report(path, p, "Pending",
+			object{"waiting": object{"reason": "ImagePullBackOff", "message": "Back-off pulling image " + container.Image}})
 		return
 	}
 	env := os.Environ()
@@ -165,7 +167,8 @@ func (n *node) start(p pod, path string) {
 			var secret struct{ Data map[string]string }
 			ref := e.ValueFrom.SecretKeyRef
 			if _, err := n.c.Do(http.MethodGet, "/api/v1/namespaces/"+p.Metadata.Namespace+"/secrets/"+ref.Name, nil, &secret); err != nil {
-				n.report(path, p, "Pending", object{"waiting": object{"reason": "CreateContainerConfigError", "message": "secret " + ref.Name + " not found"}})
+				n.report(path, p, "Pending",
+					object{"waiting": object{"reason": "CreateContainerConfigError", "message": "secret " + ref.Name + " not found"}})
 				return
 			}
 			value, err := base64.StdEncoding.DecodeString(secret.Data[ref.Key])

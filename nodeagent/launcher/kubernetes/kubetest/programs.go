@@ -13,7 +13,8 @@ import (
 // packages are where the programs come from if they are not on PATH: packages of conda-forge.
 var packages = map[string]string{
 	"etcd": "etcd", "kube-apiserver": "kubernetes-server", "kube-controller-manager": "kubernetes-server",
-	"kube-scheduler": "kubernetes-server", "kubectl": "kubernetes-client", "helm": "kubernetes-helm", "kubelet": "kubernetes-node", "kube-proxy": "kubernetes-node",
+	"kube-scheduler": "kubernetes-server", "kubectl": "kubernetes-client",
+	"helm": "kubernetes-helm", "kubelet": "kubernetes-node", "kube-proxy": "kubernetes-node",
 }
 
 var installing sync.Mutex

@@ -44,7 +44,8 @@ func Download(ctx context.Context, folder string, o Options) (python string, err
 	if err := os.WriteFile(file, packages, 0o644); err != nil {
 		return "", fmt.Errorf("engine download: %w", err)
 	}
-	args := []string{interpreter(env), "-m", "pip", "download", "--disable-pip-version-check", "--require-hashes", "--only-binary", ":all:", "-r", file, "--dest", folder}
+	args := []string{interpreter(env), "-m", "pip", "download", "--disable-pip-version-check",
+		"--require-hashes", "--only-binary", ":all:", "-r", file, "--dest", folder}
 	if o.IndexURL != "" {
 		args = append(args, "--index-url", o.IndexURL)
 	}

@@ -48,7 +48,8 @@ func Install(ctx context.Context, o Options) (contract.EngineManifest, error) {
 	}
 	if o.Wheels != "" {
 		if entries, err := os.ReadDir(o.Wheels); err != nil || len(entries) == 0 {
-			return contract.EngineManifest{}, invalid("fill it with `tunemesh engine download peft FOLDER` on a machine with a network", "there are no packages in the folder %s", o.Wheels)
+			return contract.EngineManifest{},
+				invalid("fill it with `tunemesh engine download peft FOLDER` on a machine with a network", "there are no packages in the folder %s", o.Wheels)
 		}
 	}
 	home := filepath.Join(o.Dir, engine.PEFT)

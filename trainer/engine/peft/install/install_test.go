@@ -68,7 +68,8 @@ func TestAnInterruptedInstallationContinues(t *testing.T) {
 	log := filepath.Join(t.TempDir(), "log")
 	python := fakePython(t, `echo "$@" >> `+log+`; echo "connection reset" >&2; exit 1`)
 	for range 2 {
-		if _, err := install.Install(t.Context(), install.Options{Dir: dir, Python: python, Accelerator: "cpu", IndexURL: "https://pypi.example.org/simple"}); err == nil || !strings.Contains(err.Error(), "again to continue") {
+		if _, err := install.Install(t.Context(), install.Options{Dir: dir, Python: python, Accelerator: "cpu",
+			IndexURL: "https://pypi.example.org/simple"}); err == nil || !strings.Contains(err.Error(), "again to continue") {
 			t.Fatalf("error %v", err)
 		}
 	}
@@ -80,7 +81,8 @@ func TestAnInterruptedInstallationContinues(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := string(calls); strings.Count(got, "--require-hashes") != 2 || !strings.Contains(got, "--index-url https://pypi.example.org/simple") {
+	if got := string(calls); strings.Count(got, "--require-hashes") != 2 ||
+		!strings.Contains(got, "--index-url https://pypi.example.org/simple") {
 		t.Errorf("called pip with %q", got)
 	}
 	if err := install.Remove(dir); err != nil {
@@ -102,11 +104,13 @@ func TestInvalidOptionsAreRefused(t *testing.T) {
 	}{
 		"ROCm without a file": {install.Options{Accelerator: "rocm"}, "PyPI has no ROCm build of torch"},
 		"no hashes":           {install.Options{Accelerator: "cpu", Requirements: unhashed}, "has no hashes"},
-		"no requirements":     {install.Options{Accelerator: "cpu", Requirements: "/no/such/file"}, "cannot read /no/such/file: no such file or directory"},
-		"no packages":         {install.Options{Accelerator: "cpu", Wheels: t.TempDir()}, "there are no packages in the folder"},
-		"no such Python":      {install.Options{Accelerator: "cpu", Python: "no-such-python"}, "no-such-python is not Python 3.10"},
-		"no environment":      {install.Options{Accelerator: "cpu", Existing: "/no/such/python"}, "cannot run /no/such/python: no such file or directory"},
-		"a file, no program":  {install.Options{Accelerator: "cpu", Existing: unhashed}, "cannot run " + unhashed + ": permission denied"},
+		"no requirements": {install.Options{Accelerator: "cpu", Requirements: "/no/such/file"},
+			"cannot read /no/such/file: no such file or directory"},
+		"no packages":    {install.Options{Accelerator: "cpu", Wheels: t.TempDir()}, "there are no packages in the folder"},
+		"no such Python": {install.Options{Accelerator: "cpu", Python: "no-such-python"}, "no-such-python is not Python 3.10"},
+		"no environment": {install.Options{Accelerator: "cpu", Existing: "/no/such/python"},
+			"cannot run /no/such/python: no such file or directory"},
+		"a file, no program": {install.Options{Accelerator: "cpu", Existing: unhashed}, "cannot run " + unhashed + ": permission denied"},
 	} {
 		c.o.Dir = t.TempDir()
 		var fault *contract.Error

@@ -46,9 +46,11 @@ func buildFor(cards string) (build, why string, err error) {
 		}
 		switch {
 		case driver < driverOfCUDA12:
-			return "", "", invalid(fmt.Sprintf("update it to version %d or newer, or set --accelerator to cpu", driverOfCUDA13), "the NVIDIA driver %s is too old for PyTorch", version)
+			return "", "", invalid(fmt.Sprintf("update it to version %d or newer, or set --accelerator to cpu", driverOfCUDA13),
+				"the NVIDIA driver %s is too old for PyTorch", version)
 		case driver < driverOfCUDA13 && card > newestOfCUDA12:
-			return "", "", invalid("update the driver, or set --accelerator to cpu", "this card needs the NVIDIA driver %d or newer for PyTorch, but %s is installed", driverOfCUDA13, version)
+			return "", "", invalid("update the driver, or set --accelerator to cpu",
+				"this card needs the NVIDIA driver %d or newer for PyTorch, but %s is installed", driverOfCUDA13, version)
 		case driver < driverOfCUDA13:
 			build, why = "cuda12", fmt.Sprintf("the driver %s is older than %d", version, driverOfCUDA13)
 		case card < cardOfCUDA13:

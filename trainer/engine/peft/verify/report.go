@@ -71,7 +71,8 @@ func (r Report) Print(w io.Writer) {
 			printFault(w, c.Fault)
 		}
 		for _, s := range d.Speed {
-			fmt.Fprintf(w, "  %-10s %-8s %8.0f tokens/s, base %d MiB, peak %d MiB\n", s.Precision, s.Shape, s.TokensPerS, s.BaseBytes>>20, s.PeakBytes>>20)
+			fmt.Fprintf(w, "  %-10s %-8s %8.0f tokens/s, base %d MiB, peak %d MiB\n",
+				s.Precision, s.Shape, s.TokensPerS, s.BaseBytes>>20, s.PeakBytes>>20)
 			printFault(w, s.Fault)
 		}
 	}

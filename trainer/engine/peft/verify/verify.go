@@ -193,7 +193,8 @@ func measure(ctx context.Context, o Options, kind, dir, precision string) Speed 
 				return ctx.Err()
 			}
 			began := time.Now()
-			if _, err := e.Step(engine.Step{Micro: [][]model.Sequence{rows(4, 128, shape.VocabSize, uint64(i))}, FirstMicro: uint64(i), Rate: 1e-4, MaxNorm: 1}); err != nil {
+			if _, err := e.Step(engine.Step{Micro: [][]model.Sequence{rows(4, 128, shape.VocabSize, uint64(i))},
+				FirstMicro: uint64(i), Rate: 1e-4, MaxNorm: 1}); err != nil {
 				return err
 			}
 			if i >= warmSteps {

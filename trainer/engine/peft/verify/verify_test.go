@@ -65,7 +65,8 @@ func TestAReportWithoutADeviceIsAFailure(t *testing.T) {
 	for _, c := range []struct {
 		r    verify.Report
 		want bool
-	}{{verify.Report{}, false}, {verify.Report{Devices: []verify.Device{good}}, true}, {verify.Report{Devices: []verify.Device{good, bad}}, false}} {
+	}{{verify.Report{}, false}, {verify.Report{Devices: []verify.Device{good}}, true},
+		{verify.Report{Devices: []verify.Device{good, bad}}, false}} {
 		if c.r.OK() != c.want {
 			t.Errorf("%+v: OK is not %v", c.r, c.want)
 		}

@@ -86,7 +86,8 @@ func integers() {
 	dotIntegers("dotIntegersVNNI", func() {}, func(magnitudes, codes, acc reg.VecVirtual) {
 		VPXOR(acc, acc, acc)
 		// avo does not support this instruction, but Go's assembler does.
-		Instruction(&ir.Instruction{Opcode: "VPDPBUSD", Operands: []Op{codes, magnitudes, acc}, Inputs: []Op{codes, magnitudes, acc}, Outputs: []Op{acc}})
+		Instruction(&ir.Instruction{Opcode: "VPDPBUSD", Operands: []Op{codes, magnitudes, acc},
+			Inputs: []Op{codes, magnitudes, acc}, Outputs: []Op{acc}})
 	})
 	quantizeLeft()
 }

@@ -16,10 +16,11 @@ func TestCostsAreBounded(t *testing.T) {
 		return strings.Repeat("{% for a in range(100) %}", n) + "x" + strings.Repeat("{% endfor %}", n)
 	}
 	for label, c := range map[string]struct{ source, want string }{
-		"endless range":          {`{% for i in range(1000000000) %}{% endfor %}`, "longer than"},
-		"range that runs over":   {`{% for i in range(0, 999999999, 0) %}{% endfor %}`, "step is 0"},
-		"nested loops":           {nested(8), "work"},
-		"a loop of text":         {strings.Repeat("{% for a in range(9999) %}", 2) + strings.Repeat("x", 9999) + strings.Repeat("{% endfor %}", 2), "work"},
+		"endless range":        {`{% for i in range(1000000000) %}{% endfor %}`, "longer than"},
+		"range that runs over": {`{% for i in range(0, 999999999, 0) %}{% endfor %}`, "step is 0"},
+		"nested loops":         {nested(8), "work"},
+		"a loop of text": {strings.Repeat("{% for a in range(9999) %}",
+			2) + strings.Repeat("x", 9999) + strings.Repeat("{% endfor %}", 2), "work"},
 		"a text that doubles":    {`{% set ns = namespace(s='x') %}{% for i in range(99) %}{% set ns.s = ns.s ~ ns.s %}{% endfor %}`, "is larger than"},
 		"doubling in a macro":    {`{% macro f(x) %}{{ f(x ~ x) }}{% endmacro %}{{ f('x') }}`, "is larger than"},
 		"a macro without end":    {`{% macro f() %}{{ f() }}{% endmacro %}{{ f() }}`, "deep"},
@@ -31,7 +32,8 @@ func TestCostsAreBounded(t *testing.T) {
 		"printed at once":        {`{% set l = [] %}{{ l.append(l) or l | string }}`, "nested more|not supported"},
 		"repeated text":          {`{{ 'x' * 1000000000 }}`, "multiplication"},
 		"power":                  {`{{ 9 ** 99999 }}`, "multiplication"},
-		"replaced by longer":     {`{% set s = 'xxxxxxxxxx' | replace('x', '` + strings.Repeat("x", 99) + `') | replace('x', '` + strings.Repeat("x", 99) + `') %}`, "as long"},
+		"replaced by longer": {`{% set s = 'xxxxxxxxxx' | replace('x', '` + strings.Repeat("x", 99) +
+			`') | replace('x', '` + strings.Repeat("x", 99) + `') %}`, "as long"},
 		"replaced by a variable": {`{% set s = 'x' %}{{ s | replace('x', s) }}`, "must be constants"},
 		"joined by a variable":   {`{{ messages | join(bos_token) }}`, "must be constants"},
 		"method replace":         {`{{ bos_token.replace('', bos_token) }}`, "must be constants"},
@@ -89,7 +91,8 @@ func TestLongMessagesAreRendered(t *testing.T) {
 	long := strings.Repeat("word ", 2<<20)
 	r := render{}
 	for range 3 {
-		r.Messages = append(r.Messages, map[string]string{"role": "user", "content": long}, map[string]string{"role": "assistant", "content": long})
+		r.Messages = append(r.Messages, map[string]string{"role": "user", "content": long},
+			map[string]string{"role": "assistant", "content": long})
 	}
 	got, err := tmpl.Render(r.vars(), day)
 	if err != nil || len(got) < 6*len(long) {

@@ -107,7 +107,8 @@ func TestDeterministic(t *testing.T) {
 func TestEqualsThePlainAlgorithm(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		docs := rapid.SliceOfN(rapid.StringMatching(`[abc ]{0,30}`), 1, 5).Draw(rt, "docs")
-		cfg := bpetrain.Config{VocabSize: 290, MinFrequency: rapid.IntRange(1, 3).Draw(rt, "min"), MaxTokenBytes: rapid.IntRange(2, 8).Draw(rt, "max")}
+		cfg := bpetrain.Config{VocabSize: 290, MinFrequency: rapid.IntRange(1, 3).Draw(rt, "min"),
+			MaxTokenBytes: rapid.IntRange(2, 8).Draw(rt, "max")}
 		r, err := bpetrain.Train(context.Background(), slices.Values(docs), cfg)
 		if err != nil {
 			rt.Fatal(err)

@@ -145,7 +145,8 @@ func (m *Model) check() error {
 	}
 	m.Unk = unknown // like the library, ignore the id in the settings
 	for _, id := range []*int32{&m.BOS, &m.EOS, &m.Pad} {
-		if *id < -1 || int(*id) >= len(m.Pieces) || *id >= 0 && m.Pieces[*id].Kind != Control && m.Pieces[*id].Kind != Unknown && m.Pieces[*id].Kind != UserDefined {
+		if *id < -1 || int(*id) >= len(m.Pieces) ||
+			*id >= 0 && m.Pieces[*id].Kind != Control && m.Pieces[*id].Kind != Unknown && m.Pieces[*id].Kind != UserDefined {
 			*id = -1
 		}
 	}

@@ -89,7 +89,8 @@ func tokens(tok *tokenizer.Tokenizer, ids []int32) (out []string) {
 }
 
 func TestOptions(t *testing.T) {
-	m, tok := convert(t, "testdata/bpe.model", sentencepiece.Options{AddEOS: true, Added: []tokenizer.AddedToken{{ID: 900, Content: "<|user|>", Special: true}}})
+	m, tok := convert(t, "testdata/bpe.model",
+		sentencepiece.Options{AddEOS: true, Added: []tokenizer.AddedToken{{ID: 900, Content: "<|user|>", Special: true}}})
 	if m.Unigram || !m.ByteFallback || !m.DummyPrefix || m.RemoveSpaces || m.BOS != 1 || m.EOS != 2 {
 		t.Errorf("%+v", m.Normalizer)
 	}

@@ -100,7 +100,8 @@ func (c modelConfig) loraMatrix(t adapter.Tensor) (loraMatrix, error) {
 			fits = t.Cols == p.in
 		}
 		if !fits {
-			return loraMatrix{}, fmt.Errorf("tensor %s is %d x %d, which does not fit the base model's weight of %d x %d", t.Name, t.Rows, t.Cols, p.out, p.in)
+			return loraMatrix{},
+				fmt.Errorf("tensor %s is %d x %d, which does not fit the base model's weight of %d x %d", t.Name, t.Rows, t.Cols, p.out, p.in)
 		}
 		m.info = TensorInfo{Name: name, Type: F32, Shape: []int{t.Rows, t.Cols}}
 		return m, nil

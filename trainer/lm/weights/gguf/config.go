@@ -175,7 +175,8 @@ func (c modelConfig) check() error {
 		}
 	}
 	if c.Layers > 1<<12 || c.HeadDim%2 != 0 || c.Heads%c.KVHeads != 0 {
-		return fmt.Errorf("invalid shape: %d layers, %d attention heads, %d key-value heads, head_dim %d", c.Layers, c.Heads, c.KVHeads, c.HeadDim)
+		return fmt.Errorf("invalid shape: %d layers, %d attention heads, %d key-value heads, head_dim %d",
+			c.Layers, c.Heads, c.KVHeads, c.HeadDim)
 	}
 	if !(c.RMSNormEps > 0 && c.RMSNormEps < 1) || !(c.RopeTheta > 1) || math.IsInf(c.RopeTheta, 0) {
 		return fmt.Errorf("invalid rms_norm_eps %g or rope_theta %g", c.RMSNormEps, c.RopeTheta)

@@ -15,7 +15,8 @@ import (
 )
 
 // formats lists the formats that Dequantize supports.
-var formats = []gguf.Type{gguf.F32, gguf.F16, gguf.BF16, gguf.Q8_0, gguf.Q4_0, gguf.Q4_1, gguf.Q5_0, gguf.Q5_1, gguf.Q4_K, gguf.Q5_K, gguf.Q6_K}
+var formats = []gguf.Type{gguf.F32, gguf.F16, gguf.BF16, gguf.Q8_0,
+	gguf.Q4_0, gguf.Q4_1, gguf.Q5_0, gguf.Q5_1, gguf.Q4_K, gguf.Q5_K, gguf.Q6_K}
 
 type vector struct{ blocks, values []byte }
 

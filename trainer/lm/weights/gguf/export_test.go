@@ -64,7 +64,8 @@ func folder(t testing.TB, c config, shapes map[string][]int, value func(i int) f
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, b := range map[string][]byte{"config.json": raw, "tokenizer.json": tok, "tokenizer_config.json": []byte(`{"eos_token":"<|im_end|>","chat_template":"{{ x }}"}`)} {
+	for name, b := range map[string][]byte{"config.json": raw, "tokenizer.json": tok,
+		"tokenizer_config.json": []byte(`{"eos_token":"<|im_end|>","chat_template":"{{ x }}"}`)} {
 		if err := os.WriteFile(filepath.Join(dir, name), b, 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -108,7 +109,8 @@ func TestExportNamesAndMetadata(t *testing.T) {
 	f := export(t, folder(t, small(), shapes(), index), gguf.Options{Name: "small"})
 	want := []string{
 		"token_embd.weight F16 [500 8]", "blk.0.attn_norm.weight F32 [8]", "blk.0.attn_q.weight F16 [8 8]", "blk.0.attn_k.weight F16 [4 8]",
-		"blk.0.attn_v.weight F16 [4 8]", "blk.0.attn_output.weight F16 [8 8]", "blk.0.ffn_gate.weight F16 [16 8]", "blk.0.ffn_up.weight F16 [16 8]",
+		"blk.0.attn_v.weight F16 [4 8]", "blk.0.attn_output.weight F16 [8 8]",
+		"blk.0.ffn_gate.weight F16 [16 8]", "blk.0.ffn_up.weight F16 [16 8]",
 		"blk.0.ffn_down.weight F16 [8 16]", "blk.0.ffn_norm.weight F32 [8]", "output_norm.weight F32 [8]",
 	}
 	var got []string
@@ -131,9 +133,11 @@ func TestExportNamesAndMetadata(t *testing.T) {
 	}
 	for key, want := range map[string]any{
 		"general.architecture": "llama", "general.name": "small", "general.file_type": uint32(1),
-		"llama.block_count": uint32(1), "llama.context_length": uint32(64), "llama.embedding_length": uint32(8), "llama.feed_forward_length": uint32(16),
-		"llama.attention.head_count": uint32(2), "llama.attention.head_count_kv": uint32(1), "llama.attention.layer_norm_rms_epsilon": float32(1e-5),
-		"llama.rope.dimension_count": uint32(4), "llama.rope.freq_base": float32(10000), "llama.vocab_size": uint32(vocab),
+		"llama.block_count": uint32(1), "llama.context_length": uint32(64),
+		"llama.embedding_length": uint32(8), "llama.feed_forward_length": uint32(16),
+		"llama.attention.head_count": uint32(2), "llama.attention.head_count_kv": uint32(1),
+		"llama.attention.layer_norm_rms_epsilon": float32(1e-5),
+		"llama.rope.dimension_count":             uint32(4), "llama.rope.freq_base": float32(10000), "llama.vocab_size": uint32(vocab),
 		"tokenizer.ggml.model": "gpt2", "tokenizer.ggml.pre": "gpt-2", "tokenizer.ggml.tokens": tok.Vocab(), "tokenizer.ggml.token_type": types,
 		"tokenizer.ggml.eos_token_id": uint32(2), "tokenizer.ggml.add_bos_token": false, "tokenizer.chat_template": "{{ x }}",
 	} {
@@ -253,7 +257,8 @@ func TestExportRefuses(t *testing.T) {
 // A tokenizer is refused if llama.cpp would give other ids.
 func TestExportRefusesUnknownTokenizers(t *testing.T) {
 	for kind, want := range map[string]string{
-		"mistral": "does not support this tokenizer", "uncased": "does not support this tokenizer", "clip": "does not support this tokenizer", "splits": "does not support this tokenizer", "gpt2-prefix-space": "does not support this tokenizer",
+		"mistral": "does not support this tokenizer", "uncased": "does not support this tokenizer", "clip": "does not support this tokenizer",
+		"splits": "does not support this tokenizer", "gpt2-prefix-space": "does not support this tokenizer",
 		"llama2": "but llama.cpp would merge them", // it has fewer merges than a SentencePiece model
 	} {
 		c := small()
@@ -266,7 +271,8 @@ func TestExportRefusesUnknownTokenizers(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, "tokenizer.json"), raw, 0o644); err != nil {
 			t.Fatal(err)
 		}
-		if err := gguf.Export(context.Background(), dir, filepath.Join(t.TempDir(), "m"), gguf.Options{}); err == nil || !strings.Contains(err.Error(), want) {
+		if err := gguf.Export(context.Background(), dir, filepath.Join(t.TempDir(), "m"), gguf.Options{}); err == nil ||
+			!strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", kind, err)
 		}
 	}
@@ -275,7 +281,8 @@ func TestExportRefusesUnknownTokenizers(t *testing.T) {
 func TestExportStopsWithTheContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	if err := gguf.Export(ctx, folder(t, small(), shapes(), index), filepath.Join(t.TempDir(), "m"), gguf.Options{}); !errors.Is(err, context.Canceled) {
+	if err := gguf.Export(ctx, folder(t, small(), shapes(), index),
+		filepath.Join(t.TempDir(), "m"), gguf.Options{}); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)
 	}
 }

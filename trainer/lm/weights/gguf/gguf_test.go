@@ -81,10 +81,14 @@ func TestRoundTrip(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "x.gguf")
 	value := rapid.OneOf(
 		rapid.Uint8().AsAny(), rapid.Int8().AsAny(), rapid.Uint16().AsAny(), rapid.Int16().AsAny(), rapid.Uint32().AsAny(), rapid.Int32().AsAny(),
-		rapid.Uint64().AsAny(), rapid.Int64().AsAny(), rapid.Float32().AsAny(), rapid.Float64().AsAny(), rapid.Bool().AsAny(), rapid.String().AsAny(),
-		rapid.SliceOf(rapid.Uint8()).AsAny(), rapid.SliceOf(rapid.Int8()).AsAny(), rapid.SliceOf(rapid.Uint16()).AsAny(), rapid.SliceOf(rapid.Int16()).AsAny(),
-		rapid.SliceOf(rapid.Uint32()).AsAny(), rapid.SliceOf(rapid.Int32()).AsAny(), rapid.SliceOf(rapid.Uint64()).AsAny(), rapid.SliceOf(rapid.Int64()).AsAny(),
-		rapid.SliceOf(rapid.Float32()).AsAny(), rapid.SliceOf(rapid.Float64()).AsAny(), rapid.SliceOf(rapid.Bool()).AsAny(), rapid.SliceOf(rapid.String()).AsAny(),
+		rapid.Uint64().AsAny(), rapid.Int64().AsAny(), rapid.Float32().AsAny(),
+		rapid.Float64().AsAny(), rapid.Bool().AsAny(), rapid.String().AsAny(),
+		rapid.SliceOf(rapid.Uint8()).AsAny(), rapid.SliceOf(rapid.Int8()).AsAny(),
+		rapid.SliceOf(rapid.Uint16()).AsAny(), rapid.SliceOf(rapid.Int16()).AsAny(),
+		rapid.SliceOf(rapid.Uint32()).AsAny(), rapid.SliceOf(rapid.Int32()).AsAny(),
+		rapid.SliceOf(rapid.Uint64()).AsAny(), rapid.SliceOf(rapid.Int64()).AsAny(),
+		rapid.SliceOf(rapid.Float32()).AsAny(), rapid.SliceOf(rapid.Float64()).AsAny(),
+		rapid.SliceOf(rapid.Bool()).AsAny(), rapid.SliceOf(rapid.String()).AsAny(),
 	)
 	rapid.Check(t, func(rt *rapid.T) {
 		kvs := []gguf.KV{}
@@ -94,7 +98,8 @@ func TestRoundTrip(t *testing.T) {
 		var infos []gguf.TensorInfo
 		var want [][]byte
 		for _, name := range rapid.SliceOfDistinct(rapid.StringMatching(`[a-z]{1,4}`), rapid.ID).Draw(rt, "names") {
-			info := gguf.TensorInfo{Name: name, Type: rapid.SampledFrom([]gguf.Type{gguf.F32, gguf.F16, gguf.BF16, gguf.Q8_0}).Draw(rt, "type"), Shape: rapid.SliceOfN(rapid.IntRange(0, 3), 1, 4).Draw(rt, "shape")}
+			info := gguf.TensorInfo{Name: name, Type: rapid.SampledFrom([]gguf.Type{gguf.F32, gguf.F16, gguf.BF16, gguf.Q8_0}).Draw(rt, "type"),
+				Shape: rapid.SliceOfN(rapid.IntRange(0, 3), 1, 4).Draw(rt, "shape")}
 			if info.Type == gguf.Q8_0 {
 				info.Shape[len(info.Shape)-1] *= 32
 			}
@@ -221,7 +226,8 @@ func TestBadFilesAreRefused(t *testing.T) {
 		{"truncated", build(tensor(0)...)},
 		{"begins at 32", build(append(tensor(32), 200)...)},
 		{"offset", build(append(tensor(1<<63), 200)...)},
-		{"occurs twice", build(v, uint64(2), none, "a", uint32(1), uint64(8), uint32(0), uint64(0), "a", uint32(1), uint64(8), uint32(0), uint64(32), 200)},
+		{"occurs twice", build(v, uint64(2), none, "a", uint32(1), uint64(8),
+			uint32(0), uint64(0), "a", uint32(1), uint64(8), uint32(0), uint64(32), 200)},
 	} {
 		f, err := gguf.Open(save(t, c.raw))
 		if err == nil {

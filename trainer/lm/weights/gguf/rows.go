@@ -40,7 +40,8 @@ func (f *File) Rows(name string) (*Rows, error) {
 // number of rows.
 func (r *Rows) Read(dst []float32, first int) error {
 	if r.Width == 0 || len(dst)%r.Width != 0 || first < 0 || first > r.Count-len(dst)/r.Width {
-		return fmt.Errorf("gguf: tensor %q: cannot read %d values from row %d of %d rows x %d values", r.info.Name, len(dst), first, r.Count, r.Width)
+		return fmt.Errorf("gguf: tensor %q: cannot read %d values from row %d of %d rows x %d values",
+			r.info.Name, len(dst), first, r.Count, r.Width)
 	}
 	n := int64(len(dst)/r.Width) * r.stride
 	if int64(cap(r.raw)) < n {

@@ -19,14 +19,17 @@ import (
 func BenchmarkExport(b *testing.B) {
 	const layers, width = 12, 512
 	c, s := small(), map[string][]int{"model.embed_tokens.weight": {vocab, width}, "model.norm.weight": {width}}
-	for key, value := range map[string]any{"hidden_size": width, "intermediate_size": 4 * width, "num_hidden_layers": layers, "num_attention_heads": 8, "num_key_value_heads": 4, "head_dim": 64} {
+	for key, value := range map[string]any{"hidden_size": width, "intermediate_size": 4 * width,
+		"num_hidden_layers": layers, "num_attention_heads": 8, "num_key_value_heads": 4, "head_dim": 64} {
 		c[key] = value
 	}
 	bytes := 4 * (vocab + 1) * width
 	for l := range layers {
 		for name, shape := range map[string][]int{
-			"input_layernorm": {width}, "self_attn.q_proj": {width, width}, "self_attn.k_proj": {width / 2, width}, "self_attn.v_proj": {width / 2, width}, "self_attn.o_proj": {width, width},
-			"mlp.gate_proj": {4 * width, width}, "mlp.up_proj": {4 * width, width}, "mlp.down_proj": {width, 4 * width}, "post_attention_layernorm": {width},
+			"input_layernorm": {width}, "self_attn.q_proj": {width, width}, "self_attn.k_proj": {width / 2, width},
+			"self_attn.v_proj": {width / 2, width}, "self_attn.o_proj": {width, width},
+			"mlp.gate_proj": {4 * width, width}, "mlp.up_proj": {4 * width, width},
+			"mlp.down_proj": {width, 4 * width}, "post_attention_layernorm": {width},
 		} {
 			s[fmt.Sprintf("model.layers.%d.%s.weight", l, name)] = shape
 			n := 4

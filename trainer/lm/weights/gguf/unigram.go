@@ -17,7 +17,8 @@ const tokenUndefined int32 = 0
 
 // spaceProbes are test texts that show how a tokenizer handles spaces and whether it
 // changes text in other ways.
-var spaceProbes = []string{"", " ", "a", " a", "a ", "  a  b  ", "the  mesh", "a\nb", "a\n", "\ta", "a\u00a0b", "\u3000a", "A Mesh", "1 2.5", "日本 語", "e\u0301", "\uff21\ufb01", "x\u200by", "``a''"}
+var spaceProbes = []string{"", " ", "a", " a", "a ", "  a  b  ", "the  mesh", "a\nb", "a\n", "\ta",
+	"a\u00a0b", "\u3000a", "A Mesh", "1 2.5", "日本 語", "e\u0301", "\uff21\ufb01", "x\u200by", "``a''"}
 
 // unigramMetadata returns a Unigram vocabulary with llama.cpp's keys. llama.cpp
 // normalizes text with a precompiled charsmap. Then it either removes extra spaces and
@@ -36,7 +37,8 @@ func unigramMetadata(tok *tokenizer.Tokenizer, tokens []string, types []int32) (
 	if err != nil {
 		return nil, fmt.Errorf("tokenizer.json: %w", err)
 	}
-	v := vocabulary{unigram: true, tokens: tokens, types: types, scores: make([]float32, len(tokens)), charsmap: charsmap, bos: -1, eos: -1, unk: unk}
+	v := vocabulary{unigram: true, tokens: tokens, types: types,
+		scores: make([]float32, len(tokens)), charsmap: charsmap, bos: -1, eos: -1, unk: unk}
 	for id, s := range tok.Scores() {
 		v.scores[id] = float32(s)
 	}

@@ -107,7 +107,8 @@ func Compare(t *testing.T, run contract.Stage, settings string, objectives ...st
 			}
 			for i, w := range want.Steps {
 				got := log.Steps[i]
-				pairs := [][2]float64{{got.Loss, w.Loss}, {got.Rewards.Chosen, w.Chosen}, {got.Rewards.Rejected, w.Rejected}, {got.Rewards.Margin, w.Margin}}
+				pairs := [][2]float64{{got.Loss, w.Loss}, {got.Rewards.Chosen, w.Chosen},
+					{got.Rewards.Rejected, w.Rejected}, {got.Rewards.Margin, w.Margin}}
 				if objective != preference.KTO && i > 0 { // TRL has no accuracy for KTO, and before the first step all rewards are 0
 					pairs = append(pairs, [2]float64{got.Rewards.Accuracy, w.Accuracy})
 				}
