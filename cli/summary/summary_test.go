@@ -64,8 +64,10 @@ func TestOutputsAreFoundWhateverTheStageNames(t *testing.T) {
 
 func TestTheTrainingIsDescribedInALine(t *testing.T) {
 	for output, want := range map[string]string{
-		`{"steps":624,"epochs":4,"first_eval_loss":6.257,"best_eval_loss":0.05,"final_eval_loss":0.06,"learning_rate":0.002,"trainable_parameters":325632,"base_parameters":3148224,"samples":4976}`: "Training: 624 steps in 4 epochs, validation loss 6.257 before and 0.050 after, learning rate 0.002,\n          326 k of 3.1 M parameters trained\n",
-		`{"steps":1,"epochs":0.067,"first_loss":7.6,"final_loss":7.1,"learning_rate":0.002,"trainable_parameters":325632,"base_parameters":3148224}`:                                                 "Training: 1 step in 0.067 epochs, loss 7.600 before and 7.100 after, learning rate 0.002, 326 k of\n          3.1 M parameters trained\n",
+		`{"steps":624,"epochs":4,"first_eval_loss":6.257,"best_eval_loss":0.05,"final_eval_loss":0.06,"learning_rate":0.002,"trainable_parameters":325632,"base_parameters":3148224,"samples":4976}`: "" +
+			"Training: 624 steps in 4 epochs, validation loss 6.257 before and 0.050 after, learning rate 0.002,\n          326 k of 3.1 M parameters trained\n",
+		`{"steps":1,"epochs":0.067,"first_loss":7.6,"final_loss":7.1,"learning_rate":0.002,"trainable_parameters":325632,"base_parameters":3148224}`: "" +
+			"Training: 1 step in 0.067 epochs, loss 7.600 before and 7.100 after, learning rate 0.002, 326 k of\n          3.1 M parameters trained\n",
 	} {
 		if got := text(t, job(map[string]string{"teach": `{"training":` + output + `}`})); !strings.Contains(got, want) {
 			t.Errorf("the summary lacks %q:\n%s", want, got)

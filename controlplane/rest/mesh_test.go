@@ -107,7 +107,7 @@ func newMesh(t testing.TB, change ...func(*rest.Config)) *mesh {
 		t.Fatal(err)
 	}
 	m.rest.CheapPasswords()
-	server := m.rest.HTTPServer()
+	server := rest.NewHTTPServer(m.rest.Handler(), m.rest.Log)
 	go func() { _ = server.Serve(listener) }()
 	t.Cleanup(func() {
 		m.rest.Close()

@@ -275,10 +275,7 @@ func (s *Server) guard() auth.Guard {
 // streams and uploads set their own deadlines.
 func (s *Server) Handler() http.Handler { return s.handler }
 
-// HTTPServer returns an http.Server for Handler with suitable timeouts.
-func (s *Server) HTTPServer() *http.Server { return NewHTTPServer(s.handler, s.Log) }
-
-// NewHTTPServer returns an http.Server with the same timeouts for another handler.
+// NewHTTPServer returns an http.Server with timeouts that suit Handler.
 func NewHTTPServer(h http.Handler, log *slog.Logger) *http.Server {
 	return &http.Server{
 		Handler:           h,

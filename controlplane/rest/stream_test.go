@@ -167,7 +167,7 @@ func blockedReader(t *testing.T, m *mesh, job string, lines int) (net.Conn, <-ch
 		t.Fatal(err)
 	}
 	closed := make(chan struct{})
-	l, server := memnet.Listen(), m.rest.HTTPServer()
+	l, server := memnet.Listen(), rest.NewHTTPServer(m.rest.Handler(), m.rest.Log)
 	server.ConnState = func(_ net.Conn, s http.ConnState) {
 		if s == http.StateClosed {
 			close(closed)

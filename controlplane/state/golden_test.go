@@ -24,7 +24,8 @@ var update = flag.Bool("update", false, "write the golden files")
 // new command must join: the tests of random logs and of workspaces take their cases from it.
 func goldenCommands() []state.Command {
 	at := time.Date(2026, 11, 24, 12, 0, 0, 123456789, time.UTC)
-	const first, second, third, fourth = "job_01JD0000000000000000000001", "job_01JD0000000000000000000002", "job_01JD0000000000000000000003", "job_01JD0000000000000000000004"
+	const first, second = "job_01JD0000000000000000000001", "job_01JD0000000000000000000002"
+	const third, fourth = "job_01JD0000000000000000000003", "job_01JD0000000000000000000004"
 	p := api.Pipeline{
 		Stages: []api.StageSpec{
 			{Name: "dataset", Kind: "dataset", MaxAttempts: 3},

@@ -48,7 +48,8 @@ func BusyUsers() map[int]bool {
 
 // needed are the capabilities with which a process can start others as another user, stop them, and
 // manage their files (capabilities(7)).
-const needed = 1<<unix.CAP_CHOWN | 1<<unix.CAP_DAC_OVERRIDE | 1<<unix.CAP_FOWNER | 1<<unix.CAP_KILL | 1<<unix.CAP_SETGID | 1<<unix.CAP_SETUID
+const needed = 1<<unix.CAP_CHOWN | 1<<unix.CAP_DAC_OVERRIDE | 1<<unix.CAP_FOWNER |
+	1<<unix.CAP_KILL | 1<<unix.CAP_SETGID | 1<<unix.CAP_SETUID
 
 // MayChangeUser reports whether this process has the capabilities to start others as another user.
 // Root in a container may lack them.

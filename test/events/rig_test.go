@@ -206,7 +206,7 @@ func (c *cluster) open(i int) {
 			c.t.Fatal(err)
 		}
 	}
-	s.http = s.rest.HTTPServer()
+	s.http = rest.NewHTTPServer(s.rest.Handler(), s.rest.Log)
 	go func() { _ = s.http.Serve(listener) }()
 }
 

@@ -20,7 +20,7 @@ type Message struct {
 	Content string `json:"content"`
 
 	Reasoning  string `json:"reasoning_content,omitempty"` // of the assistant, before the content
-	ToolCalls  string `json:"-"`                           // of the assistant: a JSON list as in OpenAI's API, but with the arguments as objects
+	ToolCalls  string `json:"-"`                           // the assistant's, as in OpenAI's API, but arguments are objects
 	ToolCallID string `json:"tool_call_id,omitempty"`      // of a tool: the call that it answers
 	Name       string `json:"name,omitempty"`              // of a tool
 

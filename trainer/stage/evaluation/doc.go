@@ -5,7 +5,8 @@
 // prompt, that is the sum of the log-probabilities of its tokens including the end of the turn.
 // The sum is not divided by the number of tokens, because it is the probability of exactly this
 // answer. The end of the turn prevents a label from winning only because it is a prefix of
-// another one. Only the base model's predictions can be calibrated, see calibrated. A sample is left out if the longest label does not fit into the context after its
+// another one. Only the base model's predictions can be calibrated, see calibrated.
+// A sample is left out if the longest label does not fit into the context after its
 // prompt, as in preprocessing. Prompts are never cut.
 //
 // Other tasks are scored by greedy answers: exact match and token F1 (SQuAD), ROUGE-1, -2, -L and
