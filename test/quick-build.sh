@@ -5,4 +5,6 @@
 if [[ ${GOFLAGS:-} != *-toolexec* ]]; then
   export GOFLAGS="${GOFLAGS:-} '-toolexec=env GOGC=400 GOMEMLIMIT=1GiB' '-gcflags=all=-dwarf=false -l' -gcflags=std=-dwarf=false"
   GOFLAGS+=" -gcflags=github.com/tunemesh/tunemesh/trainer/lm/...=-dwarf=false"
+  # Like a release. This saves compiling NVIDIA's library and starting the C linker; the race suite includes both.
+  export CGO_ENABLED=0
 fi

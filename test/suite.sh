@@ -29,6 +29,7 @@ quick() {
   source test/quick-build.sh
   # Tests start this program. Building it first keeps them from compiling the same packages at the same time.
   go build -o .cache/test/object-store ./controlplane/artifacts/s3test/store
+  if [[ $1 == -race ]]; then export CGO_ENABLED=1; fi
   go test -vet=off -p $(($(getconf _NPROCESSORS_ONLN) + 2)) -timeout 15m "$@"
 }
 

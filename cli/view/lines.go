@@ -262,7 +262,7 @@ func (s *State) loadLines(f Frame) []string {
 				gpu = append(gpu, fmt.Sprintf("%.0f %%", *g.UtilPercent))
 			}
 			if g.MemoryUsedBytes != nil {
-				gpu = append(gpu, fmt.Sprintf("%.1f GiB", float64(*g.MemoryUsedBytes)/(1<<30)))
+				gpu = append(gpu, human.Memory(*g.MemoryUsedBytes))
 			}
 			if g.TemperatureC != nil {
 				gpu = append(gpu, fmt.Sprintf("%.0f °C", *g.TemperatureC))

@@ -20,7 +20,7 @@ func TestTheLiveViewShowsHowBusyTheNodesAre(t *testing.T) {
 		{Name: "silent"},
 	})
 	text := strings.Join(s.Lines(view.Frame{Width: 100}), "\n")
-	if !strings.Contains(text, "ws-anna: CPU 83 %, GPU 0 97 % 12.0 GiB 64 °C") ||
+	if !strings.Contains(text, "ws-anna: CPU 83 %, GPU 0 97 % 12 GiB 64 °C") ||
 		strings.Contains(text, "silent") || strings.Contains(text, "GPU 1") {
 		t.Errorf("the view is\n%s", text)
 	}

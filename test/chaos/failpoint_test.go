@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -170,7 +171,8 @@ func TestTheProductHasNoFailpoints(t *testing.T) {
 		return out
 	}
 	product := filepath.Join(t.TempDir(), "tunemesh")
-	if err := buildBinary(sourceDir(), product, "product"); err != nil {
+	// Inlining removes the calls. A release has it, but test/quick-build.sh switches it off.
+	if err := buildBinary(sourceDir(), product, "product", "-gcflags=github.com/tunemesh/tunemesh/...=-dwarf=false"); err != nil {
 		t.Fatal(err)
 	}
 	if list := found(product); len(list) > 0 {
@@ -181,7 +183,7 @@ func TestTheProductHasNoFailpoints(t *testing.T) {
 		t.Fatal(err)
 	}
 	for line := range strings.Lines(string(symbols)) {
-		if strings.Contains(line, "tunemesh/failpoint.") {
+		if strings.Contains(line, reflect.TypeFor[failpoint.Point]().PkgPath()+".") {
 			t.Errorf("the released binary contains code for failpoints: %s", line)
 		}
 	}

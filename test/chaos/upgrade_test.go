@@ -26,7 +26,8 @@ func nextBuild(t *testing.T) string {
 	replace := map[string]string{}
 	for _, c := range []struct{ file, old, new string }{
 		{"api/doc.go", fmt.Sprintf("const ProtocolVersion = %d\n", api.ProtocolVersion), fmt.Sprintf("const ProtocolVersion = %d\n", next)},
-		{"controlplane/state/codec.go", "{1, 1, decodeAs[SetDrain]}", fmt.Sprintf("{2, %d, decodeAs[SetDrain]}", next)},
+		{"controlplane/state/cmd_change_node.go", "[SetDrain](protocol{version: 1, since: 1})",
+			fmt.Sprintf("[SetDrain](protocol{version: 2, since: %d})", next)},
 	} {
 		path, err := filepath.Abs(filepath.Join(root, c.file))
 		if err != nil {

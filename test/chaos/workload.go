@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/tunemesh/tunemesh/api"
+	"github.com/tunemesh/tunemesh/internal/wait"
 	"github.com/tunemesh/tunemesh/test/invariant"
 )
 
@@ -344,16 +345,7 @@ func (w *workload) submitter(ctx context.Context, random *rand.Rand) {
 	}
 }
 
-func sleepFor(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
-	}
-}
+func sleepFor(ctx context.Context, d time.Duration) bool { return wait.Sleep(ctx, d) == nil }
 
 // plan creates a job and remembers it before it is submitted.
 func (w *workload) plan(random *rand.Rand) *planned {

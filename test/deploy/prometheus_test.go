@@ -78,7 +78,7 @@ func TestEveryAlertHasATestThatFiresAndOneThatDoesNot(t *testing.T) {
 // exporters are the packages that export metrics.
 var exporters = []string{"../../controlplane/metrics", "../../controlplane/rest", "../../nodeagent/exporter"}
 
-var declared = regexp.MustCompile(`(?:Name: |desc\()"([a-z_0-9]+)"`)
+var declared = regexp.MustCompile(`(?:Name: |desc\(|ofJob\()"([a-z_0-9]+)"`)
 
 // exported returns the names of all metrics that the code declares.
 func exported(t *testing.T) []string {

@@ -19,6 +19,7 @@ import (
 	"github.com/tunemesh/tunemesh/controlplane/rest"
 	"github.com/tunemesh/tunemesh/controlplane/state"
 	gossip "github.com/tunemesh/tunemesh/internal/mesh"
+	"github.com/tunemesh/tunemesh/internal/wait"
 )
 
 const httpPort, raftPort = "7700", "7701"
@@ -225,13 +226,4 @@ func (l *serverLife) close() error {
 	return errors.Join(err, l.raft.Close(), l.gossip.Close())
 }
 
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return true
-	}
-}
+func sleep(ctx context.Context, d time.Duration) bool { return wait.Sleep(ctx, d) == nil }
