@@ -49,6 +49,9 @@ func decrypted(t *testing.T, c *client.Client, key sealed.Key, name string) snap
 // The leader stops between two scheduled backups. The next leader continues the schedule, and makes no
 // backup twice.
 func TestTheNextLeaderContinuesTheBackups(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: make suite NAME=full runs it")
+	}
 	t.Parallel()
 	store := startStore(t, t.TempDir())
 	defer store.Close()

@@ -49,6 +49,9 @@ func waitReason(t *testing.T, c *client.Client, job string) string {
 }
 
 func TestAServerStartsWithoutItsObjectStoreAndRecoversWhenItAnswers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: make suite NAME=full runs it")
+	}
 	t.Parallel()
 	dir, storeDir := t.TempDir(), t.TempDir()
 	store := startStore(t, storeDir)

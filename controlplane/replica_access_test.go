@@ -16,6 +16,9 @@ import (
 // A read replica refuses a token as soon as it is revoked. Once it is removed from the cluster, it learns
 // of no revocation, so it serves nothing anymore, and accepts no data.
 func TestAReadReplicaKnowsWhoHasAccess(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: make suite NAME=full runs it")
+	}
 	t.Parallel()
 	store := startStore(t, t.TempDir())
 	defer store.Close()

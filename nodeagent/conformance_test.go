@@ -109,6 +109,9 @@ var conformance = map[string]func(*testing.T, *site){
 
 // TestLaunchersConform runs the same stages with every launcher.
 func TestLaunchersConform(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: make suite NAME=full runs it")
+	}
 	for _, g := range grounds {
 		t.Run(g.name, func(t *testing.T) {
 			if g.prepare != nil {

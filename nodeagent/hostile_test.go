@@ -94,6 +94,9 @@ func TestACancelEndsTheWorkOnArtifacts(t *testing.T) {
 }
 
 func TestHostileFilesOfAStageAreRefusedAtOnce(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: make suite NAME=full runs it")
+	}
 	const announce = `; echo '{"checkpoint":"c"}'; `
 	for name, c := range map[string]struct{ script, code string }{
 		"a sparse artifact":      {`truncate -s 900G ../out/a` + deliverAll, "FILES_REFUSED"},

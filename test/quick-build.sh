@@ -7,4 +7,6 @@ if [[ ${GOFLAGS:-} != *-toolexec* ]]; then
   GOFLAGS+=" -gcflags=github.com/tunemesh/tunemesh/trainer/lm/...=-dwarf=false"
   # Like a release. This saves compiling NVIDIA's library and starting the C linker; the race suite includes both.
   export CGO_ENABLED=0
+  # The same as in the Makefile, because it is part of the cache key.
+  export CGO_CFLAGS=${CGO_CFLAGS:--O2 -g -Wno-deprecated-declarations}
 fi

@@ -29,18 +29,18 @@ quick() {
   source test/quick-build.sh
   # Tests start this program. Building it first keeps them from compiling the same packages at the same time.
   go build -o .cache/test/object-store ./controlplane/artifacts/s3test/store
-  if [[ $1 == -race ]]; then export CGO_ENABLED=1; fi
-  go test -vet=off -p $(($(getconf _NPROCESSORS_ONLN) + 2)) -timeout 15m "$@"
+  CGO_ENABLED=$([[ $1 == -race ]] && echo 1 || echo 0) go test -vet=off -p $(($(getconf _NPROCESSORS_ONLN) + 2)) -timeout 15m "$@"
 }
 
 case "${1:-}" in
-fast) #         what `make test` runs: the tests of all packages outside test/ and deploy/, and the rules of the project
+fast) #         what `make test` runs: all packages outside test/ and deploy/, without their slowest tests, and the rules of the project
   # The packages that take longest come first.
-  quick ./controlplane/... ./nodeagent/... ./cmd/... ./trainer/... ./api/... ./cli/... ./examples/... ./internal/... ./scheduler/... \
+  quick -short ./controlplane/... ./nodeagent/... ./cmd/... ./trainer/... ./api/... ./cli/... ./examples/... ./internal/... ./scheduler/... \
     ./ui/... ./test/assistant ./test/invariant ./test/rules
   ;;
-short) #        the tests in test/ and deploy/ that run without being asked for: alert rules, events, short simulations, the checkers of other suites
-  quick ./test/... ./deploy/...
+full) #         every test that needs no setup: also the slowest ones of each package, alert rules, events, the checkers of suites (PACKAGES=./...)
+  # shellcheck disable=SC2086 # several packages are several words
+  quick ${PACKAGES:-./...}
   ;;
 e2e) #          the real binary: a mesh, SIGKILL and resume, three servers
   make build
@@ -72,8 +72,16 @@ stores) #       the tests of the object store against a real MinIO and Garage (n
   done
   ;;
 race) #         tests with the race detector (needs a C compiler; PACKAGES=./...)
+  # The race detector of Go 1.26 can crash if two threads run timers of one synctest bubble (golang/go#78156).
+  # So packages that use simulated time get one thread. It still finds their races.
   # shellcheck disable=SC2086 # several packages are several words
-  quick -race ${PACKAGES:-./...}
+  imports=$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ${PACKAGES:-./...})
+  simulated=$(awk '/testing\/synctest/ { print $1 }' <<< "$imports")
+  others=$(awk '!/testing\/synctest/ { print $1 }' <<< "$imports")
+  # shellcheck disable=SC2086
+  if [[ $others ]]; then quick -race $others; fi
+  # shellcheck disable=SC2086
+  if [[ $simulated ]]; then quick -race -cpu 1 $simulated; fi
   ;;
 tools) #        the modules in tools/: pretraining of the bundled model, the generator of dashboards
   for module in tools/*/go.mod; do (cd "${module%/*}" && go vet ./... && run ./...); done

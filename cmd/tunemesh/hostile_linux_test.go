@@ -57,6 +57,9 @@ func addModel(t *testing.T, c *client.Client, name, part, rules, template string
 }
 
 func TestHostileFilesCannotHarmTheServer(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: make suite NAME=full runs it")
+	}
 	t.Parallel()
 	mesh := startMesh(t, "--preview-memory-mib", "128", "--preview-cpu-time", "2s")
 	c := client.New(client.Config{Servers: []string{mesh.url}, Token: mesh.token})

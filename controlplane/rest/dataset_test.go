@@ -72,6 +72,9 @@ func peakHeap() (stop func() uint64) {
 }
 
 func TestAnUploadNeedsMemoryForOnePartOnly(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: make suite NAME=full runs it")
+	}
 	m := newMesh(t)
 	const size = 160 << 20
 	for _, declared := range []int64{size, -1} {

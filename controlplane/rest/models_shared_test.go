@@ -176,6 +176,9 @@ func bringInParts(ctx context.Context, c *client.Client, name string,
 // Two users import the same model at the same time, with different names or with the same name.
 // Both succeed, and the weights are stored once.
 func TestTwoSimultaneousImportsOfOneModel(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: make suite NAME=full runs it")
+	}
 	for _, other := range []string{"mine", "yours"} {
 		content, files := inManyParts(t.Name() + other)
 		m := newMesh(t)
@@ -207,6 +210,9 @@ func TestTwoSimultaneousImportsOfOneModel(t *testing.T) {
 
 // Many imports start at the same moment.
 func TestManySimultaneousImportsOfOneModel(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: make suite NAME=full runs it")
+	}
 	m := newMesh(t)
 	content, files := inManyParts(t.Name())
 	var all sync.WaitGroup
@@ -250,6 +256,9 @@ func (m *mesh) multipart(t *testing.T, model string, step api.MultipartStep, r a
 // An interrupted import leaves no model, and the next import of the same files, by any user and
 // with any name, sends only the missing parts.
 func TestAnImportContinuesAnInterruptedOne(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: make suite NAME=full runs it")
+	}
 	m := newMesh(t)
 	content, files := inManyParts(t.Name())
 	parts := (int64(len(content["model.safetensors"])) + transfer.PartSize(0) - 1) / transfer.PartSize(0)
@@ -287,6 +296,9 @@ func TestAnImportContinuesAnInterruptedOne(t *testing.T) {
 
 // Parts with other bytes than announced do not become a model and do not block later uploads.
 func TestPartsWithWrongContentAreRefused(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: make suite NAME=full runs it")
+	}
 	m := newMesh(t)
 	content, files := inManyParts(t.Name())
 	user := m.client(api.RoleUser)

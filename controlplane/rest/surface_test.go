@@ -165,6 +165,9 @@ func (m *mesh) tokenFor(pattern string) string {
 
 // TestInvalidRequestsNeverCauseAServerError sends invalid requests to every route.
 func TestInvalidRequestsNeverCauseAServerError(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: make suite NAME=full runs it")
+	}
 	m := newMesh(t)
 	r := rand.New(rand.NewPCG(7, 7))
 	noise := make([]byte, 300)

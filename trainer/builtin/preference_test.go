@@ -15,6 +15,9 @@ import (
 // The example data goes through all stages up to the evaluation with few settings, and the tuned model
 // prefers the friendly answers to questions that it has not seen.
 func TestTheExamplePreferencesAreLearned(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: make suite NAME=full runs it")
+	}
 	data, err := os.ReadFile("../../examples/better-answers.jsonl")
 	if err != nil {
 		t.Fatal(err)

@@ -25,6 +25,9 @@ import (
 // several, as safetensors or GGUF. The import always writes the same file, so a training run on it
 // gives the same bits.
 func TestTheSameWeightsGiveTheSameFileFromEverySource(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: make suite NAME=full runs it")
+	}
 	all := families()
 	all["LlamaForCausalLM"] = nil
 	for name, change := range all {

@@ -137,6 +137,9 @@ func follow(t *testing.T, ctx context.Context, l events.Log, total int) (words [
 // Redis is killed three times during appends and restarted, while 50 readers follow. No
 // acknowledged event is lost or duplicated, and every reader sees every event once.
 func TestKillingRedisDuringAppendsLosesNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: make suite NAME=full runs it")
+	}
 	s := newServer(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
 	defer cancel()

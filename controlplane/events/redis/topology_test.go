@@ -55,6 +55,9 @@ func newCluster(t testing.TB) []*server {
 }
 
 func TestRedisClusterWorksAsAnEventLog(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: make suite NAME=full runs it")
+	}
 	nodes := newCluster(t)
 	eventstest.Run(t, func(t testing.TB) eventstest.Open {
 		c := redis.Config{URL: "redis+cluster://" + nodes[1].addr(), Prefix: newPrefix()}
@@ -111,6 +114,9 @@ func newSentinel(t testing.TB, master *server) (addr string) {
 // The server behind Sentinel dies during appends, and its replica takes over. The replica may
 // lack acknowledged events. The senders send them again, and the stream is complete.
 func TestASentinelFailover(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: make suite NAME=full runs it")
+	}
 	master := newServer(t, "--appendfsync", "no")
 	replica := newServer(t, "--appendfsync", "no", "--replicaof", "127.0.0.1 "+fmt.Sprint(master.port))
 	sentinel := newSentinel(t, master)

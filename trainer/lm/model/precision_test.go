@@ -34,6 +34,9 @@ func loadAs(t *testing.T, src model.Source, cfg model.Config, p model.Precision)
 
 // On a quantized base, the adapters' gradients are exact for the dequantized weights.
 func TestLoRAGradientsOnAQuantizedBaseAgreeWithFiniteDifferences(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: make suite NAME=full runs it")
+	}
 	cfg := smallest(tiny(true))
 	cfg.HiddenSize, cfg.IntermediateSize, cfg.HeadDim = 36, 70, 9+1 // more than a block of 32, but not a multiple
 	src := source(t, randomModel(t, cfg, 5))

@@ -67,6 +67,9 @@ func curve(t *testing.T, m *model.Model, steps int, rate float64, batch []model.
 }
 
 func TestATrainingWithRoundedActivationsFollowsTheOneInF32(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: make suite NAME=full runs it")
+	}
 	for _, c := range []struct {
 		name  string
 		cfg   model.Config

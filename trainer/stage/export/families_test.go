@@ -18,6 +18,9 @@ import (
 // Every supported architecture can be trained with LoRA and full fine-tuning and exported as a
 // merged model and as GGUF. The stage itself compares the files with the tuned model.
 func TestEveryArchitectureIsTrainedAndExported(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: make suite NAME=full runs it")
+	}
 	arch := map[string]string{"MistralForCausalLM": "llama", "Qwen2ForCausalLM": "qwen2",
 		"Qwen3ForCausalLM": "qwen3", "Gemma3ForCausalLM": "gemma3"}
 	for name, change := range tunedtest.Families() {

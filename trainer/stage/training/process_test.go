@@ -141,6 +141,9 @@ const long = `{"model":"tiny","export":{"skip_merged":true},"training":{%s"epoch
 // moment, or while it writes a checkpoint. Restarted each time, the training ends with exactly
 // the same weights as an uninterrupted one.
 func TestAKilledTrainingGivesTheSameWeights(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: make suite NAME=full runs it")
+	}
 	const packed = `"method":"lora","packing_tokens":40,`
 	methods := []string{`"method":"lora",`, packed}
 	if os.Getenv("TUNEMESH_SLOW") != "" {

@@ -46,8 +46,9 @@ func Start(t testing.TB, redirect string, people map[string]*Person) *Provider {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handler.ServeHTTP(w, r) }))
 	t.Cleanup(server.Close)
 	p.issuer = server.URL
-	storage.RegisterClients(storage.WebClient("mesh", secret, redirect))
-	handler = exampleop.SetupServer(p.issuer, &store{storage.NewStorage(p), p}, slog.New(slog.DiscardHandler), false) // it logs every request
+	// The library's default list of clients is global, which tests that run side by side cannot share.
+	own := storage.NewStorageWithClients(p, map[string]*storage.Client{"mesh": storage.WebClient("mesh", secret, redirect)})
+	handler = exampleop.SetupServer(p.issuer, &store{own, p}, slog.New(slog.DiscardHandler), false) // it logs every request
 	return p
 }
 
