@@ -87,15 +87,16 @@ func TestFewRowsGiveTheSameResultInAssemblyAndGo(t *testing.T) {
 	})
 }
 
-// With 8 bits the error is at most half a step of the block, with 4 bits about one step.
-// Zeros stay zeros.
+// With 8 bits the error is at most half a step of the block, with 4 bits one and a half: the
+// smallest scale is 1/8.5 of the largest value, and a value of the other sign is then clamped
+// to 7 steps. Zeros stay zeros.
 func TestQuantizedValuesAreCloseToTheOriginals(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
 		cols := rapid.IntRange(1, 100).Draw(t, "cols")
 		values := random(rng, cols)
 		values[rng.IntN(cols)] = 0
-		for bits, steps := range map[int]float64{8: 127, 4: 7} {
+		for bits, steps := range map[int]float64{8: 127, 4: 8.5} {
 			q := kernel.NewQuantized(bits, 1, cols)
 			q.SetRow(0, values)
 			got := decoded(q, 1, cols)
@@ -106,8 +107,7 @@ func TestQuantizedValuesAreCloseToTheOriginals(t *testing.T) {
 				}
 				for i := b; i < min(cols, b+kernel.QuantBlock); i++ {
 					d := math.Abs(float64(got[i] - values[i]))
-					// The 4-bit scale may limit the largest value, but by less than a step.
-					if limit := top / steps * map[int]float64{8: 0.5001, 4: 1.01}[bits]; d > limit {
+					if limit := top / steps * map[int]float64{8: 0.5001, 4: 1.5001}[bits]; d > limit {
 						t.Fatalf("%d bits: %g became %g, off by %g of at most %g", bits, values[i], got[i], d, limit)
 					}
 					if values[i] == 0 && got[i] != 0 {
